@@ -10,7 +10,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"io"
@@ -30,9 +29,15 @@ func main() {
 	dir := flag.String("dir", "state", "the directory for log and database")
 	listen := flag.String("http", "localhost:8000", "the address for clients")
 	flag.Parse()
-	s := &store{dir: *dir}
 	f, err := cluster.FromPeers(*peers)
-	if err := cmp.Or(err, os.MkdirAll(*dir, 0o700), s.open()); err != nil {
+	if err != nil {
+		log.Fatal(err)
+	}
+	if err := os.MkdirAll(*dir, 0o700); err != nil {
+		log.Fatal(err)
+	}
+	s := &store{dir: *dir}
+	if err := s.open(); err != nil {
 		log.Fatal(err)
 	}
 	r, err := replica.Open(replica.Config{File: f, Node: uint16(*node), StateDir: *dir, Machine: s,
@@ -62,7 +67,9 @@ func (s server) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		result, err = s.replica.Submit(ctx, append([]byte(q.Method+" "+key+" "), body...))
 	default:
 		refused := s.replica.Read(ctx, func() { result, err = s.store.get(key) })
-		err = cmp.Or(refused, err)
+		if refused != nil {
+			err = refused
+		}
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -20,15 +19,16 @@ type store struct {
 	dir string
 	db  *bolt.DB
 	tx  *bolt.Tx // of the batch in progress
-	err error
+	err error    // stops the replica: see Err
 }
 
 var bucket = []byte("values")
 
 // open opens the database, and creates it if it is missing.
-func (s *store) open() (err error) {
+func (s *store) open() error {
 	path := filepath.Join(s.dir, "store.db")
-	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
+	_, err := os.Stat(path)
+	if errors.Is(err, os.ErrNotExist) {
 		return s.Restore(bytes.NewReader(nil))
 	}
 	// A commit that outgrows the mapping waits for a running Checkpoint, so map much.
@@ -39,33 +39,65 @@ func (s *store) open() (err error) {
 // Apply takes "PUT KEY VALUE", which sets a value, or "POST KEY VALUE", which appends to it. It
 // returns the new length. A malformed command only advances the position.
 func (s *store) Apply(c replica.Command) []byte {
-	if s.tx == nil {
-		s.tx, s.err = s.db.Begin(true)
-	}
 	if s.err != nil {
 		return nil
 	}
-	b, words := s.tx.Bucket(bucket), bytes.SplitN(slices.Clone(c.Data), []byte(" "), 3)
-	var value []byte
-	if len(words) == 3 && len(words[1]) > 0 && len(words[1]) <= bolt.MaxKeySize {
-		value = words[2]
-		if string(words[0]) == "POST" {
-			value = slices.Concat(b.Get(words[1]), value)
-		}
-		s.err = b.Put(words[1], value)
+	length, err := s.applyInBatch(c)
+	if err != nil {
+		s.err = err
+		return nil
 	}
-	s.err = cmp.Or(s.err, b.SetSequence(c.Position+1))
-	switch {
-	case s.err != nil:
-		_ = s.tx.Rollback()
-	case !c.More:
-		s.err, s.tx = s.tx.Commit(), nil
-	}
-	return fmt.Appendln(nil, len(value))
+	return fmt.Appendln(nil, length)
 }
 
+// Err returns the error of the database that Apply or Restore has met.
 func (s *store) Err() error { return s.err }
 
+// applyInBatch adds a command to the transaction of its batch, and commits after the last one.
+func (s *store) applyInBatch(c replica.Command) (length int, err error) {
+	if s.tx == nil {
+		s.tx, err = s.db.Begin(true)
+		if err != nil {
+			return 0, err
+		}
+	}
+	length, err = execute(s.tx.Bucket(bucket), c)
+	if err != nil {
+		_ = s.tx.Rollback() // the first error says more
+		s.tx = nil
+		return 0, err
+	}
+	if c.More {
+		return length, nil
+	}
+	err = s.tx.Commit()
+	s.tx = nil
+	return length, err
+}
+
+// execute writes a command's position and its value, and returns the length of that value.
+func execute(b *bolt.Bucket, c replica.Command) (length int, err error) {
+	if err := b.SetSequence(c.Position + 1); err != nil {
+		return 0, err
+	}
+	data := slices.Clone(c.Data) // bbolt keeps the value until the commit
+	words := bytes.SplitN(data, []byte(" "), 3)
+	if len(words) != 3 {
+		return 0, nil
+	}
+	verb := string(words[0])
+	key := words[1]
+	value := words[2]
+	if len(key) == 0 || len(key) > bolt.MaxKeySize {
+		return 0, nil
+	}
+	if verb == "POST" {
+		value = slices.Concat(b.Get(key), value)
+	}
+	return len(value), b.Put(key, value)
+}
+
+// Sync makes the committed state durable, and returns its position.
 func (s *store) Sync() (position uint64, err error) {
 	err = s.db.View(func(tx *bolt.Tx) error {
 		position = tx.Bucket(bucket).Sequence()
@@ -77,11 +109,12 @@ func (s *store) Sync() (position uint64, err error) {
 // Checkpoint freezes the state by a read transaction, and writes it as a database file.
 func (s *store) Checkpoint() func(io.Writer) error {
 	tx, err := s.db.Begin(false)
+	if err != nil {
+		return func(io.Writer) error { return err }
+	}
 	return func(w io.Writer) error {
-		if err == nil {
-			defer tx.Rollback()
-			_, err = tx.WriteTo(w)
-		}
+		defer tx.Rollback()
+		_, err := tx.WriteTo(w)
 		return err
 	}
 }
@@ -100,11 +133,19 @@ func (s *store) Restore(r io.Reader) error {
 	if s.db != nil {
 		_ = s.db.Close() // its content is replaced
 	}
-	s.err = cmp.Or(os.Rename(path+".new", path), dir.Sync())
-	if s.err == nil {
-		s.err = s.open()
-	}
+	s.err = s.replace(path, dir)
 	return s.err
+}
+
+// replace puts the new file in the place of the closed database, durably, and opens it.
+func (s *store) replace(path string, dir *os.File) error {
+	if err := os.Rename(path+".new", path); err != nil {
+		return err
+	}
+	if err := dir.Sync(); err != nil {
+		return err
+	}
+	return s.open()
 }
 
 // prepare writes a database file, adds the bucket if that is missing, and syncs it.
@@ -113,8 +154,11 @@ func prepare(path string, content io.Reader) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(file, content)
-	if err := cmp.Or(err, file.Close()); err != nil {
+	if _, err := io.Copy(file, content); err != nil {
+		_ = file.Close() // the first error says more
+		return err
+	}
+	if err := file.Close(); err != nil {
 		return err
 	}
 	db, err := bolt.Open(path, 0o600, nil)
