@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 
 	"wirepaxos/cmd/usage"
 	"wirepaxos/internal/atomicfile"
+	"wirepaxos/internal/housekeeping"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
 )
@@ -180,23 +180,7 @@ func recoverCluster(path string, id uint64, dirs *node.StateDirs) (*cluster.File
 	if len(dirs.Names) == 0 {
 		return f, node.BeginAnew(f, id, nil, os.Stderr)
 	}
-	dirs.Housekeeping = isHousekeeping
+	dirs.Housekeeping = housekeeping.Is
 	_, err = dirs.BeginAnew(f, id, os.Stderr)
 	return f, err
-}
-
-// isHousekeeping reports whether a value is one that replicas submit for themselves, also while no
-// client is connected. These encodings are in the logs of every release, so they do not change.
-func isHousekeeping(value []byte) bool {
-	const (
-		read   = "\x02" // a read of package replica: it changes nothing
-		marker = 4      // starts a consistency check; a node id follows
-		// Prefix of a paxoskv request without a wall-clock time, which no client has sent.
-		ownRequest = "\x01\x08\x00\x00\x00\x00"
-	)
-	commands, isOwn := bytes.CutPrefix(value, []byte(ownRequest))
-	// The store's Sentinel master elections, control messages and address broadcasts all contain
-	// "paxoskv". Another application's command would not.
-	return string(value) == read || len(value) == 2 && value[0] == marker ||
-		isOwn && (len(commands) == 0 || bytes.Contains(commands, []byte("paxoskv")))
 }
