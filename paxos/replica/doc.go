@@ -124,7 +124,7 @@
 // results. Then a retry, or a result of more than 60 KiB, may end with ErrResultLost.
 //
 // Share one Client among a program's goroutines: their calls then share packets and values of the
-// log. A Client without a call holds no thread.
+// log. A Client without a call holds no thread, but probes every replica once a second.
 //
 // Clients need no ids. The cluster remembers the 16,384 that called last: a command that waits
 // while so many other clients call ends with ErrUnknown.
@@ -197,9 +197,9 @@
 //
 // Config.Level says which level a program can apply: 0 at first, and one more with each such
 // change. The cluster raises Command.Level once all replicas can apply a higher one. A replica that
-// has been missing for ten minutes does not count. If it comes back with the old program, it
-// applies nothing, and says so. `wirepaxos status` shows the level, and who holds it back: see
-// Config.Control. Config.HoldLevel keeps it from rising, so that an upgrade can be undone.
+// has been missing for ten minutes does not count. If it comes back with the old program, it stops
+// applying the log, and logs a warning. `wirepaxos status` shows the level, and who holds it back:
+// see Config.Control. Config.HoldLevel keeps it from rising, so that an upgrade can be undone.
 //
 // Two more things must wait until Apply has seen a command of the new feature level: submitting
 // commands that old programs do not know, and writing a Checkpoint that they cannot read. A state

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"syscall"
@@ -10,58 +9,18 @@ import (
 
 	"wirepaxos/bench/netlab"
 	"wirepaxos/internal/tier"
-	"wirepaxos/paxos/cluster"
 )
-
-var (
-	shownFile = regexp.MustCompile("(?s)Write `([^`]+)`:\n\n```\\w+\n(.*?)```")
-	printed   = regexp.MustCompile(`(?m)^    (.*?) +# prints (.*)$`)
-)
-
-// writeFiles returns shell code that writes the files that a page shows.
-func writeFiles(t *testing.T, page string) (script string) {
-	text, err := os.ReadFile(page)
-	must(t, err)
-	for _, file := range shownFile.FindAllStringSubmatch(string(text), -1) {
-		script += fmt.Sprintf("cat > %s <<'END'\n%sEND\n", file[1], file[2])
-	}
-	return script
-}
-
-// guideScript returns shell code that installs the programs and follows the library's guide.
-func guideScript(t *testing.T) string {
-	const page = "../../docs/library.md"
-	text, err := os.ReadFile(page)
-	must(t, err)
-	_, session, _ := strings.Cut(string(text), "## Three replicas\n")
-	session, _, _ = strings.Cut(session, "\n#")
-	session = printed.ReplaceAllString(session, `    test "$$($1)" = $2`)
-	lines := regexp.MustCompile(`(?m)^    .*`).FindAllString(session, -1)
-	install := manualLines(t, "../../docs/getting-started.md", "## Without a checkout", 5)
-	script := strings.Join([]string{
-		"set -x; trap 'kill -9 $(jobs -p) || true' EXIT",
-		strings.Join(install, "\n"), "cd ..", "paxoskv --version",
-		strings.Join(manualLines(t, page, "## The module", 4), "\n"),
-		"THE-FILES", strings.Join(lines, "\n"),
-	}, "\n")
-	port, err := cluster.FreePorts(3)
-	must(t, err)
-	// A replica that has ended fails the wait for the cluster, and so does each half of a line.
-	return strings.NewReplacer("HOST/PATH", "git.invalid/wirepaxos", " && ", "; ",
-		"do sleep 1", "do kill -0 %1; kill -0 %2; kill -0 %3; sleep 1", "7471", fmt.Sprint(port),
-		"7472", fmt.Sprint(port+1), "7473", fmt.Sprint(port+2),
-		"THE-FILES", writeFiles(t, page)).Replace(script) // nothing is replaced in them
-}
 
 // The library's guide and the store's page lead to replicas over AF_XDP, on pinned loops.
 func TestLongGuidesOverAFXDP(t *testing.T) {
 	tier.Long(t)
-	const page = "../../docs/library.md"
-	service := manualLines(t, page, "## AF_XDP and a pinned core", 3)
+	files := followLibrary(t, 7471).files
+	service := manualLines(t, libraryPage, "## AF_XDP and a pinned core", 3)
 	store := manualLines(t, "../../docs/store.md", "## Over AF_XDP", 1)[0]
 	m := newMachines(t, "xdp", 4, netlab.HostSpec{})
 	t.Parallel()
-	m.sh(1, writeFiles(t, page)+"wirepaxos key new cluster.key\n"+
+	m.sh(1, writeFile("main.go", files["main.go"])+writeFile("machine.go", files["machine.go"])+
+		"wirepaxos key new cluster.key\n"+
 		"umask 077; wirepaxos key caller cluster.key > caller.key")
 	home := m.path(1, "home")
 	run(t, "go", "build", "-C", "../..", "-o", home+"/counters", home+"/main.go",
@@ -120,6 +79,8 @@ func TestLongStoreManual(t *testing.T) {
 	each(install[6])
 	auth := "AUTH " + m.sh(1, "cat /etc/wirepaxos/paxoskv.password")
 	m.expect(1, auth+"SET k four", "+OK")
+	m.shows(2, manualLines(t, operationsPage, "## The status", 1)[0], "^well: ")
+	m.insist(manualLines(t, operationsPage, "## Scrubbing", 1)[0])
 
 	key := manualLines(t, operationsPage, "## A new key", 8)
 	m.do(1, key[0])
