@@ -145,6 +145,7 @@ func (o *ordinary) start(v *place) {
 		return
 	}
 	v.process = o.model.Start(v.index, v.directory)
+	v.process.Hidden = v.index >= firstContainer
 	v.astray, v.pausedUntil = v.directory.Apart, 0
 	v.boot()
 }

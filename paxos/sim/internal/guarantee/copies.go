@@ -63,7 +63,8 @@ func (m *Model) isBesideOriginal(p *Process) bool {
 		return false
 	}
 	return slices.ContainsFunc(m.processes, func(q *Process) bool {
-		return m.IsValid(q.Directory) && areTogether(q, o) && m.linked(p, q) && m.finds(p, q)
+		isWitness := m.IsValid(q.Directory) && !q.Hidden
+		return isWitness && areTogether(q, o) && m.linked(p, q) && m.finds(p, q)
 	})
 }
 

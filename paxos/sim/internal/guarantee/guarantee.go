@@ -44,6 +44,7 @@ type Process struct {
 	Paused          bool
 	Impaired        bool // its disk is full or hangs, or it has no free file descriptors
 	Hangs           bool // its disk does
+	Hidden          bool // no frame reaches its listed port, and its own come from another
 
 	// IsSeen says that it has old votes, and has been running beside the valid directory for long
 	// enough. Advance sets it.

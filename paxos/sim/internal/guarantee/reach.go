@@ -52,12 +52,17 @@ func areTogether(p, q *Process) bool { return p != nil && q != nil && p.settled[
 
 // mustHear reports whether p has to hear q sooner or later. It need not while it could hear a
 // process that only a person ends: one without votes, or with a faulty disk, or a test cluster's.
-// Nor need two processes look for each other if names have led both to other ones.
+// Nor need two processes look for each other if names have led both to other ones, and
+// a hidden process need not be found beside any second one.
 func (m *Model) mustHear(p, q *Process) bool {
 	needsPerson := func(r *Process) bool {
 		return !r.hadVote || r.Directory == nil || r.Impaired || r.isApart()
 	}
 	if !m.linked(p, q) || (m.mayBeMisled(p, q) && m.mayBeMisled(q, p)) {
+		return false
+	}
+	isSecond := func(r *Process) bool { return r != q && r.Member == q.Member }
+	if q.Hidden && slices.ContainsFunc(m.processes, isSecond) {
 		return false
 	}
 	return m.finds(p, q) && !m.hasRival(p, q, needsPerson)
