@@ -35,14 +35,7 @@ With --background the command returns as soon as the replicas accept commands.
 	`For scripts, --json FILE lists each replica's id, addr, sentinel and latest pid,
 and whether it is running.
 
-Large values:
-
-A small command waits for the parts of large values that are ahead of it in the
-log. These replicas have more of them in flight than those of "serve", since
-shared memory has no congestion window. They can also overflow the 2 MiB that
-the acceptors have for values. The leader then sends them again after 50 ms, and
-later commands wait for that. "value_bytes = 8388608" in the state directory's
-cluster.toml gives the acceptors more room, and takes more memory.`
+For large values, see store-reference.md, "Limits".`
 
 func newLocal() *cobra.Command {
 	o := local.Config{Out: logs.Stderr}

@@ -71,13 +71,6 @@ functions. That follows no writes: stop its clients first. If the server's INFO
 shows writes during the copy, nothing is imported. With --once, such writes
 cause only a warning.
 
-If the server is a replica, import also connects to the master that it names,
-with the same password and TLS files, and asks for INFO. It advises the switch
-only if the store has reached that master's offset. It fails if the replica
-stays behind for 10 s, or if the master no longer answers. If the master cannot
-be asked from the start, import says how to check, and fails only if the replica
-reports its link as down. With --once or SCAN it does not wait for the master.
-
 A cluster of one shard is imported like any server, if it allows CLUSTER NODES.
 For several shards, import an RDB file of each master with --add. If the store
 already has a key of the file, nothing is imported and the key is named. With
@@ -90,26 +83,10 @@ and new writes. The last lines count these keys, and name the first 20. The
 source may have emptied some of them since. If every key is left out, the import
 fails.
 
-These newer commands are translated: DELEX, MSETEX, HSETEX without an expiry
-time, HGETDEL, XACKDEL, XDELEX, and stream trims with DELREF or ACKED. If such a
-trim skips a pending entry, it raises the stream's max-deleted-entry-id. The
-BITOP operators of Redis 8, AGGREGATE COUNT, XNACK and IDMP are not translated.
-
-While import replays commands, no key expires: until import prints "done",
-TTL shows thousands of years. The import ends with a pass over all keys that
-restores their expiry times. The clients that you stopped have to wait for
-this pass. A trial with --once shows how long it takes.
-
-To see whether an append-only file fits in maxmemory, import first replays
-the file in its own memory.
-
-The backup of a full store may be larger than that store's maxmemory. Such a
-backup still loads, with a warning, into any store with at least the same
-limit, provided that it exceeds the limit by no more than 640 MB.
-
 If an import fails, the error says whether the store now has nothing of the
 source, a part of it, or an earlier state of it. If an append-only file was
-cut off between two commands, it looks complete to import.
+cut off between two commands, it looks complete to import. For the rare
+cases, see store-reference.md, "Import and export".
 
 ` + aboutAddresses
 

@@ -22,15 +22,13 @@ driver or system call takes part. It needs no root, and takes a few seconds.
 
 It prints ns and packets a value and Gbit/s for leader, follower and client.` + usage.More +
 			`A time is the lower quartile of many short rounds. Beside them is the baseline,
-"floor": one AES-GCM decryption and one encryption of a value's bytes. The aim
-is a leader within twice the floor, at 1000 bytes with a key. With -o 1 it also
-times a lone value on its three hops, and an empty cycle.
+"floor": one AES-GCM decryption and one encryption of a value's bytes. With -o 1
+it also times a lone value on its three hops, and an empty cycle.
 
 The samples of --cpuprofile have the labels size, key and role. The roles are
 leader, follower, client, nic, floor and setup.
 
-Exit status 1: a replica lost, duplicated or reordered a value. A missed aim is
-only reported.`,
+Exit status 1: a replica lost, duplicated or reordered a value.`,
 		Example: `  wirepaxos bench core
   wirepaxos bench core --size 1000 --key yes --rounds 1000 --cpuprofile cpu.prof
   go tool pprof -top -relative_percentages -tagfocus role=leader cpu.prof`,

@@ -21,20 +21,6 @@ packed. It writes and checks the bytes of one value in 16, which the other
 systems do not. The floor of each transport runs too: a fan-out of the same
 bytes with no protocol.
 
-At most 4 MiB of values are outstanding. Runs as deployed take 4s after 1s, so
-that checkpoints run. The figures are medians over the rounds. A second table
-has the median of the rounds' ratios, from six rounds on with its 95 % confidence
-interval. It marks a ratio that shows no difference. The last tables have our
-ratios to etcd/raft and to the floor, each with its aim.
-
---aims runs only the points that have an aim, on two cores. Its rows are
-deployed, mtu1500 and busy, unless --rows names others. Its runs take 3s after
-1s as deployed, and 800ms after 300ms in memory. As deployed with 1,000 bytes it
-adds the floor at 64 outstanding, and an open loop that offers both systems half
-of etcd/raft's peak. A system that does not keep up is named and not compared.
-In memory with 4,096 bytes it holds AF_XDP to that transport's own floor.
-From 1 % of steal time, a 99th percentile is marked "steal time".
-
 As root every process has a network namespace of its own, on veth links with the
 same MTU and offloads. Otherwise all are on the loopback, without AF_XDP. On a
 machine with four cores or more everything but --aims runs twice: on all cores,
@@ -49,15 +35,7 @@ for beside this program; where there are only its sources and go is on PATH, it
 is built in the user's cache directory. libpaxos takes part if it is installed:
 see bench/peers/README.md.
 
-An open loop offers all systems the same rate. A system is not compared if, in
-any round, it delivers less than 95 % of that rate or is behind by over 1 % of
-its values.
-
-wirepaxos has its default settings, except mtu and max_value.
-
-The Raft libraries come without a client. The benchmark gives them one that
-pipelines values over one TCP connection (Reno) to a front end in the leader,
-which proposes and answers in batches.
+bench-reference.md has the rules of the comparison.
 
 With --durable every system syncs its log to $TMPDIR, which must be on a disk,
 before it answers. Only wirepaxos writes checkpoints. Under a light load it also
@@ -66,8 +44,7 @@ fills the segments of a new log with zeros, and short runs include that work.
 hashicorp/raft and dragonboat keep all values of a run in memory: keep runs of
 large values short.
 
-Exit status 1 if a run failed or is implausible. A ratio that misses its aim
-is only reported.`
+Exit status 1 if a run failed or is implausible.`
 
 func newBenchPeers() *cobra.Command {
 	o := scenario.PeersOptions{Command: commandLine(), Output: os.Stdout}

@@ -33,11 +33,6 @@ A cluster that runs an application, such as paxoskv, ignores these values. Do
 not load an upgraded one whose library level is still 0 (upgrading.md): it may
 mistake some values for commands.
 
-With --rate it is an open loop: each value is due at a time of its own, and its
-latency counts from then, even if it has to wait because --outstanding values
-are unanswered. A loop that sleeps (--idle block, backoff) submits late; the
-report says how late.
-
 At the end the client waits two seconds for the last answers. A value that has
 none by then, or was due and never sent, counts with its age at that time. If
 values are unanswered, the run has ended in an outage: the JSON has "outage",
@@ -45,34 +40,7 @@ and the exit status is 1. Ctrl-C ends a run at once; then a value that has
 waited for a second shows an outage. SIGHUP has the same effect, except under
 nohup.
 
-With --sweep it doubles --clients or --rate until the cluster is saturated: two
-steps in a row gain less than 10 %, or 1 % of the due values are never sent.
-If they waited for the client's own limit of values in flight, it first repeats
-that step with more clients. Ctrl-C keeps the finished steps. Before its first
-step it waits until every node answers, for at most --ready.
-
-Before and after the measured time the client asks every node for its set-up and
-its counters. It labels the result with their settings, and warns of what
-spoiled the run.
-
-A node that does not answer within a second is "unknown". The figures of "bench
-floor client" include its warm-up. These are the figures of a node:
-
-  busy        also as µs/value: time in the loop's cycles that found work, with
-              their system calls and pauses. A loop that batches can be busy all
-              the time before it is saturated.
-  max pause   the longest time from one cycle to the next, without sleeps
-  core taken  time in which other threads, the hypervisor or Go's runtime kept
-              the loop from running; only in the JSON and the warnings. A
-              spinning loop samples it only every 0.1 s, so the measured
-              interval may begin and end that much early.
-  drops       frames and messages that its ports or roles dropped
-  resent      values and Accepts sent again, ranges that a learner asked for
-              again, and frames that a link found lost
-  slow path   frames that came through the kernel (nic.md, "Several queues")
-
-The client warns if "max pause" or "core taken" exceeds 1 % of the run, or if
-"drops", "resent" or "slow path" exceeds 0.1 % of the node's received frames.
+bench-reference.md explains --rate, --sweep and the figures of each node.
 
 With --session-file the sessions outlive the run. The next run with the same
 file resumes them, even if this one was killed, and locks out any other client
@@ -86,12 +54,6 @@ the cluster's key (cluster-files.md).
 
 --id 6,4,5 runs nodes 4 and 5 on the same loop as client 6, if the cluster file
 gives them the same address.
-
-A client can run on another queue of a replica's NIC, if it runs as the same
-user as the replica. The cluster file of every node must list the client, with
-that NIC's address and the client's "queue". The client needs no steering rule,
-because the replica forwards the client's frames through shared memory. --peers
-cannot list such a client.
 
 If the cluster file has several groups, the client loads all of them with the
 same load each. --group loads one alone. Each group has a session file of its

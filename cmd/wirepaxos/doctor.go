@@ -59,14 +59,6 @@ a link of its own, and it says what it could not try. It binds no queue of your
 NIC, since that can reset the link. A queue that a running node uses does not
 count as a problem.
 
-A spinning loop can use up the CPU quota of its cgroup or a parent, and the
-kernel then stops the process until the quota's period ends. doctor and the node
-warn of a quota that does not cover all cores of the process.
-
-With --fifo the kernel still reserves a share of each core for ordinary threads,
-so you can kill a loop that hangs. "doctor --fifo" prints that share. If the
-share is zero, a node refuses --fifo.
-
 --json prints one object. New fields may be added:
   grade                 the worst of the lines: "green", "yellow" or "red"
   red, yellow, green    the number of lines of each

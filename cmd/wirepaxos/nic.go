@@ -24,8 +24,7 @@ func newNIC() *cobra.Command {
 		Long: `A NIC stays a Linux interface: roles use queues of it, and all other traffic goes to the kernel.
 
 All commands but list need root, print each change before they make it, and refuse an interface whose
-default route the machine or your ssh connection uses, unless --force is given. --dry-run only prints. No change survives a reboot.` +
-			usage.More + nicDetails,
+default route the machine or your ssh connection uses, unless --force is given. --dry-run only prints. No change survives a reboot.`,
 		Example: `  wirepaxos nic list
   wirepaxos nic tune eth1 --loop-queue 0 --loop-cores 2 --busy-poll
   wirepaxos nic steer eth1 --ethertype 0x88B5 --queue 1
@@ -115,13 +114,7 @@ packets over all queues by a hash.
 steer adds an ntuple rule, as ethtool -N does: for raw Ethernet frames by EtherType, for UDP by
 destination port. If the NIC has no such rules, --by rss sends all IP packets to the queue; raw
 Ethernet then works only on queue 0.` + usage.More +
-			`An Intel X710 spreads raw Ethernet like IP, and --by rss steers both.
-
-With rx-gro-list or rx-udp-gro-forwarding, the kernel joins UDP packets
-before the slow path gets them. From Linux 6.4 the node splits them again.
-They wait in a socket buffer, so raise net.core.rmem_max to 4 MiB for a node
-without CAP_NET_ADMIN. Older kernels lose them, so turn both features off
-with ethtool -K.`,
+			`An Intel X710 spreads raw Ethernet like IP, and --by rss steers both.`,
 		Example: `  wirepaxos nic steer eth1 --ethertype 0x88B5 --queue 1
   wirepaxos nic steer eth1 --udp-port 7000 --queue 2
   wirepaxos nic steer eth1 --udp-port 7000 --queue 0 --by rss`,
@@ -156,18 +149,6 @@ const tuneDetails = `--busy-poll defers interrupts only if a loop can poll the q
 says why not. It adds queues if the driver needs more for that. A node decides again whether it
 polls when the link comes back.
 
-A node that runs as root keeps the tuning in step with what it does. If it does not poll, it turns
-off the deferral that --busy-poll set for its queue. A later node that polls turns it on again.
-
-The node leaves a deferral alone that was set by hand, or without --busy-poll. It cannot notice that
-somebody has only repeated the same setting. Where all queues share one deferral, it keeps that
-while another queue has a socket. Debian 12's kernel does not say which queues have one, so there
-any other AF_XDP socket of the network namespace counts.
-
-If a deferral stays without a polling loop, the node's log, "admin status" and a run's result give
-the command that turns it off. A node over UDP never polls and never changes the NIC, so it only
-warns.
-
 An IRQ that was bound to the cores of --loop-cores alone goes to the
 non-isolated cores, if possible on the NIC's NUMA node.
 
@@ -181,13 +162,7 @@ Attaching the XDP program resets the coalescing of i40e and the RSS table of ixg
 "nic attach", set the values of "nic tune" and "nic steer" again. Adaptive coalescing, an even table
 and the value from before the tuning count as a reset. Any other value was set by hand, and stays.
 ixgbe, ena and bnxt_en may also move their interrupts back. The node, and "nic attach", move them
-off the cores of --loop-cores again.
-
-According to the drivers' source code, coalescing on ice also delays a polled queue, so keep
---coalesce-usecs 0. An X710 (i40e) and gve may hold a lone packet back until more arrive while their
-interrupt is masked. Compare one client's latency with and without busy polling there. If two loops
-poll one gve NIC, one of them may give up, because each bind renews all NAPI instances of that
-driver.`
+off the cores of --loop-cores again.`
 
 func newNICTune() *cobra.Command {
 	var t nic.Tuning

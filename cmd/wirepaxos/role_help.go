@@ -68,7 +68,7 @@ process runs all of them, each on a loop with its own queue, UDP port and core;
 
 On Ctrl-C or SIGTERM the process transfers leadership and shuts down gracefully.
 
-` + peers.NodeDetails
+` + peers.SeeReference
 }
 
 func roleExamples(name string) string {

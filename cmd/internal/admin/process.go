@@ -25,28 +25,12 @@ delivered values that an application dropped because none of its replicas
 submitted them.
 
 "quiet" has each loop's context switches and the system calls of its ports, per
-second, over the last 20 to 30 seconds. A run's report has them too. If
-goroutines have waited for a processor for 30 ms, Go's scheduler preempts even a
-pinned loop that spins, until none waits.
+second, over the last 20 to 30 seconds. A run's report has them too.
 
 A process with several groups answers with an array of such objects. --group
 picks one.
 
-The package's units and the Helm chart put a node's socket into /run/wirepaxos.
-Otherwise the default socket is in /tmp/wirepaxos-UID, or failing that in
-/dev/shm/wirepaxos-UID. Under systemd the node tries /dev/shm first.
-WIREPAXOS_RUN_DIR names another directory, and a command with that variable
-searches only there. With --control none or WIREPAXOS_RUN_DIR=none the node has
-no socket.
-
-The directory of a default socket, in /tmp or /dev/shm, must belong to the node's
-user and be closed to others. A node that cannot create its default socket warns
-and runs without one. A deleted socket is back within two seconds. The load
-client and programs that use the library have no default socket.
-
-Until the node is running, the socket, /status and /readyz say what it is waiting
-for, after the word "starting:". In a service of your own, the socket appears
-only after a restore at the start.`,
+For the places of sockets, see node-reference.md.`,
 		Example: "  wirepaxos status\n  wirepaxos status /run/wirepaxos/node-1/control --group 2",
 		Args:    cobra.MaximumNArgs(1),
 	}

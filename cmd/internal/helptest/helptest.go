@@ -25,6 +25,9 @@ const (
 	maxCommon    = 10 // flags of the first group
 )
 
+// maxBeforeFlags limits the lines that the command "help" prints before the flags.
+const maxBeforeFlags = 60
+
 // Check checks the help of all commands of a program. newRoot returns a new root command.
 func Check(t *testing.T, newRoot func() *cobra.Command) {
 	var visit func(c *cobra.Command)
@@ -36,6 +39,7 @@ func Check(t *testing.T, newRoot func() *cobra.Command) {
 			checkText(t, text)
 			checkFlags(t, c, flags)
 			checkExamples(t, c, newRoot)
+			checkLength(t, Output(t, newRoot(), append([]string{"help"}, path...)...))
 		})
 		for _, below := range c.Commands() {
 			if below.IsAvailableCommand() {
@@ -97,6 +101,15 @@ func checkText(t *testing.T, text string) {
 	if prose > maxProse || len(lines) > maxSummary {
 		t.Errorf("the summary has %d lines of prose and %d in all, want at most %d and %d: put "+
 			"the rest after usage.More", prose, len(lines), maxProse, maxSummary)
+	}
+}
+
+// checkLength checks the whole help of a command, which includes the details.
+func checkLength(t *testing.T, help string) {
+	text, _, _ := strings.Cut(help, "Flags:\n")
+	if n := strings.Count(text, "\n"); n > maxBeforeFlags {
+		t.Errorf("the help has %d lines before its flags, want at most %d: move the rare cases "+
+			"to a reference page in docs", n, maxBeforeFlags)
 	}
 }
 
