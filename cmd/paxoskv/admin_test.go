@@ -97,7 +97,7 @@ func TestLongNoSocketToName(t *testing.T) {
 	s.says("admin members list", "paxoskv  1     0x", "paxoskv  2     0x", "choose one with --id")
 	s.says("admin members list --id 3", "no such node")
 	out := s.says("admin members add --id 2 "+address(3, 10_000), "/etc/wirepaxos/paxoskv-3.env",
-		"PAXOSKV_PEERS=1=", "PAXOSKV_NO_FOUND=true", "--now paxoskv@3")
+		"PAXOSKV_PEERS=1=", "PAXOSKV_NO_BOOTSTRAP=true", "--now paxoskv@3")
 	flags, _, _ := strings.Cut(out[strings.Index(out, "--peers"):], "\n")
 	third := serve(3, flags)
 	s.says("top --once", "3 of 3 acceptors vote", "paxoskv-1\n", "paxoskv-3\n")
@@ -135,7 +135,7 @@ func TestFlagsAreCheckedBeforeTheWait(t *testing.T) {
 		p := systemtest.Start(t, s.command(fmt.Sprintf("serve --peers 127.0.0.1:%d,127.0.0.1:%d "+
 			"--id 1 --state-dir %s --listen :%d %s", port+10_000, port+10_001, s.dir, port, flags)))
 		await(t, "it ends or waits", func() bool {
-			return p.Ended() || strings.Contains(p.Said(), "waiting to found")
+			return p.Ended() || strings.Contains(p.Said(), "waiting to bootstrap")
 		})
 		if p.Kill(); !strings.Contains(p.Said(), want) {
 			t.Errorf("%s: want %q, got %s", flags, want, p.Said())

@@ -208,7 +208,7 @@ func (f *fleet) moveAway(check func()) {
 	at = voters(2, 3, 4, 5)
 	f.retire(1)
 	out := f.admin(at, "members replace SOCKET %s %s", f.addresses[2], f.addresses[6])
-	if !strings.Contains(out, "the founders (nodes [3]) are a minority") {
+	if !strings.Contains(out, "the initial members (nodes [3]) are a minority") {
 		f.t.Errorf("with one founder among four it printed %q", out)
 	}
 	if strings.Contains(out, "wirepaxos@") || !strings.Contains(out, "Stop it for good once") {
@@ -284,7 +284,7 @@ func TestLongGrowByRestarts(t *testing.T) {
 	f := newFleet(t, cluster.TransportUDP)
 	f.found()
 	for id := 1; id <= 4; id++ {
-		f.start(id, "replica --no-found"+f.peers(id, 4))
+		f.start(id, "replica --no-bootstrap"+f.peers(id, 4))
 		f.awaitVoters(1, 2, 3)
 	}
 	f.await("node 4 runs", func() bool { return len(f.status(4).Learners) > 0 })

@@ -43,7 +43,7 @@ func (f *File) encodeSettings(b *bytes.Buffer) {
 		retired = append(retired, fmt.Sprintf("%d=0x%016x", n.ID, n.Identity))
 	}
 	if retired != nil {
-		fmt.Fprintf(b, "%-11s = %s # removed founders\n", "retired", joined(retired, "%q"))
+		fmt.Fprintf(b, "%-11s = %s # removed initial members\n", "retired", joined(retired, "%q"))
 	}
 	fmt.Fprintln(b, "\n[timing]")
 	b.WriteString("# Lower bounds: on far or congested links, timers follow the measured round trip.\n")

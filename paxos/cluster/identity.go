@@ -152,8 +152,8 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 	case holdsOwn:
 		return "", nil
 	case f.bootstraps:
-		return fmt.Sprintf("%s is not the state directory with which node %d founded the cluster: "+
-			"if that is lost, %s", s.dir, n.ID, back), nil
+		return fmt.Sprintf("%s is not the state directory with which node %d bootstrapped the "+
+			"cluster: if that is lost, %s", s.dir, n.ID, back), nil
 	case !f.NamesIdentities():
 		return fmt.Sprintf("%s has no identity: mount its disk; or, if this cluster has never run, %s",
 			s.dir, initialise), nil

@@ -157,7 +157,8 @@ func (f *File) Set(setting string) error {
 
 // encodeShort is Encode for a cluster that is not bootstrapped yet. It leaves out all defaults.
 func (f *File) encodeShort() []byte {
-	text := fmt.Appendf(nil, "cluster = %q # the replicas found it at their first start\n", autoID)
+	text := fmt.Appendf(nil, "cluster = %q # the replicas bootstrap it at their first start\n",
+		autoID)
 	plain := defaults()
 	for _, s := range f.settings() {
 		same := func(d setting) bool { return d.key == s.key && d.value == s.value }

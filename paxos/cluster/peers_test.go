@@ -86,7 +86,7 @@ func TestFileOfPeersIsShortAndEquivalent(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := f.Encode()
-	const want = `cluster = "auto" # the replicas found it at their first start
+	const want = `cluster = "auto" # the replicas bootstrap it at their first start
 groups = 2
 transport = "udp"
 encrypt = true

@@ -182,8 +182,8 @@ func (w *founding) wait(ctx context.Context) (err error) {
 	return nil
 }
 
-var errNoNetwork = fmt.Errorf("founding needs a network with frames of %d bytes: raise mtu, or "+
-	"write a cluster file with identities", found.FrameSize)
+var errNoNetwork = fmt.Errorf("the bootstrap needs a network with frames of %d bytes: raise "+
+	"mtu, or write a cluster file with identities", found.FrameSize)
 
 // open opens the port of the first group, with the other replicas as its peers.
 func (w *founding) open() error {

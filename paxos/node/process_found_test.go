@@ -282,7 +282,7 @@ func TestFoundRestartsAlone(t *testing.T) {
 	spec = s.spec(4, 4, 5)
 	spec.File.MTU = 1000
 	refuses(t, spec, "frames of 1200 bytes")
-	refuses(t, s.spec(4, 4, 5), "context canceled while waiting to found the cluster")
+	refuses(t, s.spec(4, 4, 5), "context canceled while waiting to bootstrap the cluster")
 }
 
 func refuses(t *testing.T, spec Spec, want string) {

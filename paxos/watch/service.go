@@ -72,7 +72,7 @@ func (s *Service) Close() {
 	}
 }
 
-const starting = "starting: it founds or joins the cluster, or reads its state directory: " +
+const starting = "starting: it bootstraps or joins the cluster, or reads its state directory: " +
 	"its log says which"
 
 func (s *Service) ask(string) (all []control.ProcessAnswer) {

@@ -72,7 +72,7 @@ func (m *machines) join(id int, add, start string) {
 	_, flags, _ := strings.Cut(m.insist(add), "--peers ")
 	list, _, _ := strings.Cut(flags, " ")
 	m.do(id, "echo WIREPAXOS_PEERS="+list+" > /etc/wirepaxos/node-1.env",
-		"echo WIREPAXOS_NO_FOUND=true >> /etc/wirepaxos/node-1.env",
+		"echo WIREPAXOS_NO_BOOTSTRAP=true >> /etc/wirepaxos/node-1.env",
 		strings.Replace(start, "@4", "@1", 1))
 }
 

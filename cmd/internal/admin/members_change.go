@@ -72,11 +72,11 @@ func printChange(m *control.MembersAnswer, socket, leaves string) {
 		}
 	}
 	if len(m.FewFounders) > 0 {
-		fmt.Fprintf(stderr, "warning: the founders (nodes %v) are a minority now. If they lose "+
-			"their disks, and hear no other member at their next start, they begin a new and "+
-			"empty cluster. Unless they have it, add --no-bootstrap to their command lines, or set "+
-			"WIREPAXOS_NO_FOUND=true (a store: PAXOSKV_NO_FOUND=true). They need no restart for "+
-			"that.\n", m.FewFounders)
+		fmt.Fprintf(stderr, "warning: the initial members (nodes %v) are a minority now. If they "+
+			"lose their disks, and hear no other member at their next start, they begin a new "+
+			"and empty cluster. Unless they have it, add --no-bootstrap to their command lines, "+
+			"or set WIREPAXOS_NO_BOOTSTRAP=true (a store: PAXOSKV_NO_BOOTSTRAP=true). They need "+
+			"no restart for that.\n", m.FewFounders)
 	}
 }
 
@@ -118,7 +118,7 @@ func printUnit(m *control.MembersAnswer, socket string) {
 	fmt.Fprintf(stdout, `With the package, copy a member's .env file to /etc/wirepaxos/%s-%d.env,
 set these variables in it:
   %s_PEERS=%s
-  %[3]s_NO_FOUND=true
+  %[3]s_NO_BOOTSTRAP=true
 and run:
   systemctl enable --now %[5]s@%[2]d
 `, file, m.Added, strings.ToUpper(unit), m.Peers, unit)

@@ -14,7 +14,7 @@ func AddNoBootstrap(c *cobra.Command, forbidden *bool) {
 	current.other = older
 
 	flag := c.Flags().VarPF(current, "no-bootstrap", "", "with --peers, never begin a new "+
-		"cluster: with an empty state directory, wait for the others (also --no-found)")
+		"cluster: with an empty state directory, wait for the others")
 	flag.NoOptDefVal = "true"
 	flag = c.Flags().VarPF(older, "no-found", "", "older name of --no-bootstrap")
 	flag.NoOptDefVal = "true"

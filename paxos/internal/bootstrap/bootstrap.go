@@ -96,7 +96,7 @@ func (r *Run) Waits() string {
 	text, dropped := r.Founder.Waits(), fmt.Sprintf("frames were dropped (%v)", r.refused)
 	text += r.describeDetours()
 	if r.Listens && r.doubted != (dataplane.Addr{}) {
-		text += fmt.Sprintf("; it founds nothing while a running cluster asks for it from %v",
+		text += fmt.Sprintf("; it bootstraps nothing while a running cluster asks for it from %v",
 			r.doubted)
 	}
 	switch {
@@ -130,7 +130,8 @@ func (r *Run) Result() (*cluster.File, uint16, error) {
 	asked := found.Charter{Settings: config.Settings(&given)}
 	ignored := asked.Beyond(status.Charter)
 	if ignored != "" {
-		c.Warn("%s has no effect: the cluster was founded with %s", ignored, status.Beyond(asked))
+		c.Warn("%s has no effect: the cluster was bootstrapped with %s", ignored,
+			status.Beyond(asked))
 	}
 	if !c.NoFound && r.listsMinority() {
 		c.Warn("--peers names only a minority of the members. If those lose their state " +

@@ -37,7 +37,7 @@ func TestClaimedNodeFoundsNothing(t *testing.T) {
 	removed := memberOf(1, 2, Led, "a", "b")
 	f.Take(Unlisted, f.Nonce(), removed.Adopt(removed.Roster.Without(2)))
 	f.Take(Unlisted, f.Nonce()+1, memberOf(1, 2, Led, "a", "b"))
-	want(t, f, Listed, "waiting to found")
+	want(t, f, Listed, "waiting to bootstrap")
 	f.Listen(false)
 	want(t, f, Begun, "")
 

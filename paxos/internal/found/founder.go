@@ -416,8 +416,8 @@ func (f *Founder) Conflict() error {
 	}
 	for i, a := range f.answers {
 		if a != nil && f.List.difference(a.Charter) != "" {
-			return fmt.Errorf("this node ends, since %s would found another cluster: %s: start all "+
-				"founders with the same list and settings",
+			return fmt.Errorf("this node ends, since %s would bootstrap another cluster: %s: "+
+				"start all listed nodes with the same list and settings",
 				f.List.Servers[i].Address, f.List.difference(a.Charter))
 		}
 	}
@@ -426,7 +426,7 @@ func (f *Founder) Conflict() error {
 
 // Waits describes what the node waits for, and the state of each other server.
 func (f *Founder) Waits() string {
-	goal := "waiting to found the cluster, which takes all listed nodes, or to join it"
+	goal := "waiting to bootstrap the cluster, which takes all listed nodes, or to join it"
 	switch a, b := f.contest(); {
 	case a != nil:
 		return fmt.Sprintf("waiting to rejoin cluster 0x%016x, whose node %d (%s) has this node as "+
@@ -436,7 +436,7 @@ func (f *Founder) Waits() string {
 	case f.Address == "":
 		goal = "waiting for a majority of the cluster"
 	case f.status.Phase == Pinned:
-		goal = fmt.Sprintf("waiting until all founders have pinned cluster 0x%016x",
+		goal = fmt.Sprintf("waiting until all listed nodes have pinned cluster 0x%016x",
 			f.status.Cluster)
 	case f.claimed() && f.status.Phase < Pinned:
 		a := f.answers[len(f.answers)-1]
@@ -453,7 +453,7 @@ func (f *Founder) Waits() string {
 	case f.Lost:
 		goal = "waiting to rejoin the cluster, since both copies of the state record are lost"
 	case f.NoFound:
-		goal = "waiting to join the cluster, since --no-bootstrap (--no-found) forbids founding one"
+		goal = "waiting to join the cluster, since --no-bootstrap forbids a new one"
 	}
 	var others []string
 	for i, n := range f.List.Servers {

@@ -302,7 +302,7 @@ func awaitVoters(replicas int) error {
 	})
 }
 
-// loseAllVolumes checks that pods do not bootstrap an empty store: the chart must set --no-found.
+// loseAllVolumes checks that pods do not bootstrap an empty store: the chart must forbid it.
 func loseAllVolumes() error {
 	say("delete all volumes: no empty store may begin")
 	err := recreate("pvc,pods --all", pods...)
@@ -311,8 +311,8 @@ func loseAllVolumes() error {
 	}
 	return eventually(func() error {
 		log, err := output("kubectl logs " + pods[0])
-		if err == nil && !strings.Contains(log, "--no-found") {
-			err = fmt.Errorf("%s does not say that it may not found a store:\n%s", pods[0], log)
+		if err == nil && !strings.Contains(log, "--no-bootstrap") {
+			err = fmt.Errorf("%s does not say that it may not bootstrap a store:\n%s", pods[0], log)
 		}
 		return err
 	})
@@ -323,7 +323,7 @@ func applyRendered() error {
 	say("helm uninstall, and helm template | kubectl apply: one replica, then three")
 	err := run("helm uninstall kv", "kubectl delete pvc --all")
 	if err == nil && run("kubectl get configmap kv-paxoskv-founded") == nil {
-		err = errors.New("the next installation may not found a store")
+		err = errors.New("the next installation may not bootstrap a store")
 	}
 	if err != nil {
 		return err

@@ -57,7 +57,7 @@ data:
 {{- if not .Values.existingSecret }}
 ---
 # Helm does not uninstall hooks. This one replaces the ConfigMap and is then deleted, so that the
-# next installation may found a store. Only Helm itself takes an object twice, and other tools need
+# next installation may bootstrap a store. Only Helm itself takes an object twice, and other tools need
 # existingSecret.
 apiVersion: v1
 kind: ConfigMap
