@@ -104,6 +104,10 @@ func TestLongNoSocketToName(t *testing.T) {
 	if strings.Contains(third.Said(), "members add") {
 		t.Errorf("a node that was added asks for it:\n%s", third.Said())
 	}
+	if !strings.Contains(third.Said(), "node 3 is catching up") ||
+		strings.Contains(third.Said(), "it is new") {
+		t.Errorf("a node that was added warns of that:\n%s", third.Said())
+	}
 	if out := s.says("key status --id 1", "node 3"); strings.Contains(out, "client") {
 		t.Errorf("it lists clients that never ran:\n%s", out)
 	}

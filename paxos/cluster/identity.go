@@ -135,8 +135,7 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 	initialise := fmt.Sprintf("run `wirepaxos acceptor init --state-dir %s` on this machine", s.dir)
 	switch {
 	case n.Spare && f.listedSince(n.ID) > 1:
-		return "it is new, and was added: it votes once it has caught up. No action is needed, " +
-			"unless `wirepaxos admin status` calls it a spare", nil
+		return found.NewMember, nil
 	case n.Spare && f.listedSince(n.ID) == 1: // as after a disaster recovery
 		return fmt.Sprintf("it is a spare: run `wirepaxos admin members add %d` to give it a "+
 			"vote. If that was done before, it rejoins automatically", n.ID), nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/found"
 	"wirepaxos/paxos/node/internal/transport"
 )
 
@@ -61,6 +62,20 @@ func (p *Process) eventSink() func(Notice) {
 		case slices.Contains(availabilityEvents, n.Event.Kind):
 			s.warn("%v %d: %v", n.Role, n.Node, n.Event)
 		}
+	}
+}
+
+// logNoVote logs why an acceptor starts without a vote. For a new member that is no warning.
+func (p *Process) logNoVote(id paxos.NodeID, reason string) {
+	line := fmt.Sprintf("node %d is catching up, and will vote afterwards", id)
+	s := &p.spec
+	switch {
+	case reason != found.NewMember:
+		s.warn("acceptor %d does not vote: %s", id, reason)
+	case s.Log != nil:
+		s.Log.Info(line)
+	case s.Info != nil:
+		s.Info(line)
 	}
 }
 

@@ -12,6 +12,11 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
+// NewMember is the reason why a node that was added to the roster does not vote at its first start.
+// That is no fault.
+const NewMember = "it is new, and was added: it votes once it has caught up. No action is " +
+	"needed, unless `wirepaxos admin status` calls it a spare"
+
 // A Status carries the latest roster that its node knows. The roster's replicas are among the
 // Servers, and the last word of the settings names them: "roster=7/2:1,4:3" is version 7, with node
 // 2 since version 1 and node 4 since version 3. Older releases skip that word.
