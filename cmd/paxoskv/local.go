@@ -212,6 +212,7 @@ func printLocal(o local.Config, serving []local.Replica, end string) {
 
   %s SET greeting hello
   %s GET greeting
+  paxoskv admin status --id 1
 
 %sClients with Sentinel support ask for "mymaster" at these ports, or at
 %s.

@@ -47,10 +47,10 @@ func newRoot() *cobra.Command {
 		Short: "A replicated store for Redis clients that loses no answered write",
 		Long: `paxoskv keeps what Redis clients write on several replicas. A write is answered
 once a majority of them has it. Clients may use any replica.`,
-		Example: `  paxoskv local             # three replicas on this machine
-  paxoskv admin status      # the health of the cluster
-  paxoskv import dump.rdb   # data from Redis or its files
-  paxoskv export dump.rdb   # a backup, which Redis loads too`,
+		Example: `  paxoskv local                 # three replicas on this machine
+  paxoskv admin status --id 1   # the health of the cluster, as node 1 sees it
+  paxoskv import dump.rdb       # data from Redis or its files
+  paxoskv export dump.rdb       # a backup, which Redis loads too`,
 	}
 	root.AddCommand(newServe(), newLocal(), newImport(), newExport(), newWait())
 	admin.Add(root)

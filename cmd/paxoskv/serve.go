@@ -76,7 +76,7 @@ func newServe() *cobra.Command {
 		"PEM file with the certificate to serve clients over TLS, read again on SIGHUP")
 	f.StringVar(&o.Key, "tls-key", "", "PEM file with its key")
 	f.StringVar(&memory, "max-memory", "0",
-		"size of all keys from which on commands that add to them are refused, such as 4gb; 0: none")
+		"refuse writes that add data above this size, such as 4gb; 0: none")
 	f.DurationVar(&o.VerifyEvery, "verify-every", time.Hour,
 		"time between two comparisons of the replicas' data, see \"paxoskv admin verify\"; 0: none")
 	f.StringVar(&o.Primary, "master-name", "mymaster", "name by which clients ask a Sentinel for the store")
@@ -85,7 +85,7 @@ func newServe() *cobra.Command {
 
 // limitFlags have the names and the syntax of Redis's settings. Each has a default and a usage.
 var limitFlags = [][3]string{
-	{"maxclients", "10000", "`number` of clients from which on new ones are refused; " +
+	{"maxclients", "10000", "maximum `number` of clients; " +
 		"lower if the limit on open files requires it"},
 	{"idle-timeout", "0", "`seconds` after which an idle client is closed, unless it is " +
 		"subscribed or blocked; 0: never"},
@@ -98,7 +98,7 @@ var limitFlags = [][3]string{
 		"`limits` on a client's unread replies (normal) and messages (pubsub), each as " +
 			"CLASS HARD SOFT SECONDS; 0: none"},
 	{"slowlog-log-slower-than", "10000",
-		"`microseconds` from which on a request is kept for SLOWLOG; -1: none is"},
+		"log requests slower than this many `microseconds` in SLOWLOG; -1: none"},
 	{"slowlog-max-len", "128", "`number` of requests that are kept for SLOWLOG"},
 }
 
