@@ -308,8 +308,7 @@ func TestLongExamples(t *testing.T) {
 		}
 		for _, v := range found {
 			flag := "--" + strings.ReplaceAll(strings.ToLower(v[1]), "_", "-")
-			isOlderName := strings.Contains(help, "(also "+flag+")")
-			if !strings.Contains(help, " "+flag+" ") && !isOlderName {
+			if !strings.Contains(help, " "+flag+" ") {
 				t.Errorf("%s: there is no flag %s", file, flag)
 			}
 		}
