@@ -19,7 +19,7 @@ var topics = [][2]string{
 	{"modules", "module|*"}, {"ACLs", "acl|*"}, {"cluster mode", "cluster* asking restore-asking"},
 	{"MIGRATE", "migrate"},
 	{"administration", "*save bgrewriteaof config|rewrite replicaof slaveof psync failover debug " +
-		"latency|* memory|* monitor shutdown lolwut command|getkeysandflags *|help"},
+		"latency|* memory|* monitor shutdown lolwut command|getkeysandflags command|docs *|help"},
 }
 
 // works reports whether the tables have a command or a subcommand, such as "client|id".
