@@ -143,6 +143,10 @@ kv-check: ## compare paxoskv with redis-server: 100,000 random commands
 zerocopy: ## test zero-copy on virtio_net and igb in QEMU (fetches 215 MB of packages once)
 	@$(GO) run ./tools/vmlab $(VMFLAGS)
 
+.PHONY: instructions
+instructions: ## count instructions for a value on igb in QEMU, by transport; UPDATE=1 records them
+	@$(GO) run ./tools/vmlab -count $(if $(filter 1,$(UPDATE)),-update) $(VMFLAGS)
+
 .PHONY: kernels
 kernels: ## test on Debian's kernels 5.10, 6.1 and 6.12 in QEMU, with 2 and with 8 cores
 	@$(GO) run ./tools/vmlab -kernel all -shape small,server $(VMFLAGS)

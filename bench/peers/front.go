@@ -5,6 +5,8 @@ import (
 	"io"
 	"net"
 	"sync"
+
+	"wirepaxos/dataplane"
 )
 
 const (
@@ -18,6 +20,7 @@ type front struct {
 	mu      sync.Mutex
 	conn    net.Conn // nil: no client has come to this node
 	answers []byte
+	count   uint64 // of all answers
 }
 
 // serve accepts one client, and returns when its connection or the listener is closed.
@@ -77,7 +80,15 @@ func (f *front) applied(n int, value func(i int) []byte) {
 			f.answers = append(f.answers, v[:nameBytes]...)
 		}
 	}
+	f.count += uint64(len(f.answers) / nameBytes)
 	if len(f.answers) > 0 {
 		_, _ = f.conn.Write(f.answers) // the client counts what it does not get
 	}
+}
+
+// progress returns the number of answered values, and the time at which it holds.
+func (f *front) progress() (answered uint64, now int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.count, dataplane.Now()
 }

@@ -19,6 +19,8 @@ type command struct {
 	Front string      `json:"front,omitempty"`
 	TLS   credentials `json:"tls,omitempty"`
 	Wait  bool        `json:"wait,omitempty"` // for the end of the load
+
+	Certify []string `json:"certify,omitempty"` // write the file TLS, for these addresses
 }
 
 // answer is a line of JSON on a node's standard output.
@@ -27,6 +29,10 @@ type answer struct {
 	Usage    usage      `json:"usage"`
 	Begin    int64      `json:"begin"` // of the load's measurement, by dataplane.Now
 	Run      *bench.Run `json:"run,omitempty"`
+
+	// A replica has answered so many values by the time Now. tools/vmlab/meter reads these.
+	Answered uint64 `json:"answered"`
+	Now      int64  `json:"now"`
 }
 
 // gcPercent lets a node's heap grow to five times its live part between two GC cycles.
@@ -35,6 +41,7 @@ const gcPercent = 400
 // node is the process of one replica, or of the client.
 type node struct {
 	replica replica
+	front   front
 	load    *load
 	loaded  chan error // gets how the load ended
 }
@@ -65,6 +72,8 @@ func runNode(in io.Reader, out io.Writer) error {
 
 func (n *node) execute(c *command) (a answer, err error) {
 	switch {
+	case c.Certify != nil:
+		err = c.TLS.generate(c.Certify)
 	case c.Start != nil:
 		err = n.start(c.Start)
 	case c.Load != nil:
@@ -81,6 +90,7 @@ func (n *node) execute(c *command) (a answer, err error) {
 	}
 	if n.replica != nil {
 		a.Standing = n.replica.standing()
+		a.Answered, a.Now = n.front.progress()
 	}
 	a.Usage, err = readUsage()
 	return a, err
@@ -95,7 +105,7 @@ func (n *node) start(cfg *nodeConfig) error {
 	if err != nil {
 		return err
 	}
-	f := &front{}
+	f := &n.front
 	n.replica, err = p.start(*cfg, f)
 	if err != nil {
 		return fmt.Errorf("%s does not start: %w", p.title, err)

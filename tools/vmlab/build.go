@@ -5,9 +5,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"wirepaxos/tools/vmlab/script"
 )
@@ -25,6 +28,9 @@ func programsOf(s *script.Script) map[string][]string {
 		if step.Package != "" {
 			all["bin/"+filepath.Base(step.Package)] = []string{"test", "-tags=system", "-c",
 				step.Package}
+		}
+		for name, folder := range step.Programs { // the folder may be a module of its own
+			all["bin/"+name] = []string{"-C", folder, "build", "."}
 		}
 	}
 	return all
@@ -51,8 +57,9 @@ func buildInitramfs(ctx context.Context, folder string, k *kit, s *script.Script
 		a.folder(name)
 	}
 	a.device("dev/console", 5, 1) // process 1 begins with it as standard input and output
-	for name, args := range programsOf(s) {
-		content, err := build(ctx, filepath.Join(folder, filepath.Base(name)), args)
+	programs := programsOf(s)
+	for _, name := range slices.Sorted(maps.Keys(programs)) { // the same image each time
+		content, err := build(ctx, filepath.Join(folder, filepath.Base(name)), programs[name])
 		if err != nil {
 			return "", err
 		}
@@ -96,7 +103,7 @@ func build(ctx context.Context, output string, args []string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, "go", full...)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH=amd64")
 	if said, err := cmd.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("go %s %s: %w: %s", args[0], args[last], err, said)
+		return nil, fmt.Errorf("go %s: %w: %s", strings.Join(args, " "), err, said)
 	}
 	return os.ReadFile(output)
 }

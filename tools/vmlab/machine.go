@@ -49,6 +49,9 @@ var (
 // arguments returns QEMU's arguments, and the files that it inherits.
 func (m *machine) arguments(q *qemu) (args []string, files []*os.File) {
 	shape := shapes[cmp.Or(m.kit.lab.shape, "small")]
+	if m.kit.lab.counts {
+		shape = countingShape
+	}
 	// On a busy host the kernel would distrust its timers. It would then read the time from an
 	// emulated device, which holds up all cores.
 	kernel := fmt.Sprintf("console=ttyS0 quiet mitigations=off panic=-1 oops=panic "+
@@ -63,6 +66,7 @@ func (m *machine) arguments(q *qemu) (args []string, files []*os.File) {
 		args = append(args, "-drive", "if=virtio,format=raw,cache=unsafe,file="+m.disk)
 	}
 	switch {
+	case m.kit.lab.counts:
 	case m.accel == "kvm":
 		args = append(args, "-accel", "kvm", "-cpu", "host")
 	case m.kit.lab.isStock(): // more threads than the host has cores would spin for each other
@@ -103,6 +107,9 @@ func (m *machine) run(ctx context.Context) error {
 	}
 	m.qemuSaid = ""
 	timeout := bootTime[m.accel] << m.tries
+	if m.kit.lab.counts {
+		timeout *= 4 // counting slows QEMU down, and is meant for busy hosts too
+	}
 	silent := time.AfterFunc(timeout,
 		func() { cancel(fmt.Errorf("%w within %v", errNoBoot, timeout)) })
 	up, down := m.listen(console, silent)

@@ -17,6 +17,9 @@
 // kicks, and pings a machine whose replica is stopped. It needs a newer QEMU and another kernel.
 // A third guest has VMware's vmxnet3. Each driver's NIC must be as it was after `nic restore`.
 //
+// With -count (`make instructions`) a guest with igb NICs and one CPU counts the instructions that
+// a cluster takes for a value, over each transport (count.go, and the command in meter).
+//
 // With -kernel the guest has a stock kernel of Debian, a disk and no NIC (stock.go). It runs
 // doctor, the ports' conformance tests, the README's lines on a veth, the demo and a durable store.
 // With -test it runs the tests of any package instead.
@@ -57,6 +60,10 @@ type options struct {
 	kernel  string
 	shape   string
 	test    string
+
+	counts  bool
+	profile bool
+	update  bool
 }
 
 func main() {
@@ -78,6 +85,10 @@ func main() {
 		"triple (3), server (8 cores with siblings, 2 NUMA nodes, 6 isolated cores)")
 	flag.StringVar(&o.test, "test", "", "with -kernel, run only the tests of these packages, "+
 		"separated by blanks: ./FOLDER or ./FOLDER:PATTERN")
+	flag.BoolVar(&o.counts, "count", false, "count the instructions for a value on igb in place of "+
+		"the tests; steps have names like zerocopy-1000x64-key")
+	flag.BoolVar(&o.profile, "profile", false, "with -count, list them by package and function")
+	flag.BoolVar(&o.update, "update", false, "with -count, write them to "+recordFile)
 	flag.BoolVar(&o.verbose, "v", false, "print all output of the guest")
 	flag.Parse()
 	if flag.NArg() > 0 {
@@ -111,11 +122,14 @@ func check(ctx context.Context, o *options, out io.Writer) error {
 	if o.kernel != "" {
 		return o.checkStock(ctx, steps, out)
 	}
+	if o.counts {
+		return o.count(ctx, steps, out)
+	}
 	for _, l := range []*lab{virtioLab, igbLab, vmxnet3Lab} {
 		own := slices.DeleteFunc(slices.Clone(steps),
 			func(s script.Step) bool { return labOf(&s) != l })
 		if len(own) > 0 && err == nil {
-			err = o.checkIn(ctx, l, own, out)
+			err = o.checkIn(ctx, l, o.newReport(own, out))
 		}
 	}
 	return err
@@ -134,7 +148,7 @@ func (o *options) checkStock(ctx context.Context, steps []script.Step, out io.Wr
 			break
 		}
 		fmt.Fprintf(out, "== the kernel of %s, shape %s\n", l.suite, l.shape)
-		err = o.checkIn(ctx, l, l.able(steps), out)
+		err = o.checkIn(ctx, l, o.newReport(l.able(steps), out))
 		switch {
 		case errors.Is(err, errMissing):
 			fmt.Fprintf(out, "left out: %v\n", err)
@@ -152,9 +166,14 @@ func (o *options) checkStock(ctx context.Context, steps []script.Step, out io.Wr
 	return errors.Join(failed...)
 }
 
-// checkIn does steps in one kind of guest.
-func (o *options) checkIn(ctx context.Context, l *lab, steps []script.Step, out io.Writer) error {
+func (o *options) newReport(steps []script.Step, out io.Writer) *report {
 	say := func(format string, args ...any) { fmt.Fprintf(out, format+"\n", args...) }
+	return newReport(say, steps, o.verbose)
+}
+
+// checkIn does the steps of a report in one kind of guest.
+func (o *options) checkIn(ctx context.Context, l *lab, r *report) error {
+	say := r.say
 	cache, err := debian.CacheFolder()
 	if err != nil {
 		return err
@@ -171,10 +190,10 @@ func (o *options) checkIn(ctx context.Context, l *lab, steps []script.Step, out 
 	t, err := newTaps(plugged(plugTaps))
 	if err != nil && l == virtioLab {
 		say("skipped: the NICs of several queues: they need %v", err)
-		steps = slices.DeleteFunc(steps, func(s script.Step) bool { return s.Taps })
+		r.steps = slices.DeleteFunc(r.steps, func(s script.Step) bool { return s.Taps })
 	}
 	t.close() // each machine gets new ones: queues that QEMU has closed stay closed
-	s := &script.Script{Steps: steps, Disk: l.isStock()}
+	s := &script.Script{Steps: r.steps, Disk: l.isStock()}
 	for _, n := range l.present(t) {
 		s.NICs = append(s.NICs, script.NIC{MAC: n.mac, Name: n.name})
 	}
@@ -191,7 +210,7 @@ func (o *options) checkIn(ctx context.Context, l *lab, steps []script.Step, out 
 			return err
 		}
 	}
-	return o.boot(ctx, m, newReport(say, steps, o.verbose), kvmMark(cache))
+	return o.boot(ctx, m, r, kvmMark(cache))
 }
 
 // chosen returns the steps that -steps selects.
@@ -207,6 +226,13 @@ func (o *options) chosen() ([]script.Step, error) {
 	switch {
 	case o.kernel == "" && (o.test != "" || cmp.Or(o.shape, "small") != "small"):
 		return nil, errors.New("-shape and -test need -kernel")
+	case !o.counts && (o.profile || o.update):
+		return nil, errors.New("-profile and -update need -count")
+	case o.counts && (o.kernel != "" || o.accel == "kvm"):
+		return nil, errors.New("-count has its own kernel and an emulated machine: leave out " +
+			"-kernel and -accel")
+	case o.counts:
+		all = countSteps(o.profile)
 	case o.kernel == "":
 		all = allSteps()
 	case o.test == "":
@@ -250,7 +276,7 @@ func (o *options) boot(ctx context.Context, m *machine, r *report, noKVM string)
 	}
 	if o.accel == "auto" {
 		m.accel = "kvm"
-		if !hasKVM() || isMarked(noKVM) {
+		if o.counts || !hasKVM() || isMarked(noKVM) {
 			m.accel = "tcg"
 		}
 	}

@@ -38,6 +38,7 @@ type lab struct {
 	modules []string // the guest loads them in this order
 	kernel  string   // parameters
 	newQEMU bool     // QEMU is of the kernel's Debian release, with all its libraries
+	counts  bool     // its clock counts instructions
 	nics    []machineNIC
 	suite   string // of a stock kernel; "": the newest kernel of -suite
 	version string // of a stock kernel

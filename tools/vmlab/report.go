@@ -28,6 +28,7 @@ type report struct {
 	figures map[string][]float64
 	got     map[string]string // the real kind of socket, by mode
 	results map[string]clusterResult
+	counts  counts
 	down    string // why the guest stopped early
 
 	wireIn, wireDropped uint64
@@ -46,7 +47,7 @@ type clusterResult struct {
 
 func newReport(say func(string, ...any), steps []script.Step, verbose bool) *report {
 	return &report{say: say, steps: steps, verbose: verbose, figures: map[string][]float64{},
-		got:     map[string]string{},
+		got: map[string]string{}, counts: counts{},
 		results: map[string]clusterResult{}}
 }
 
@@ -97,13 +98,28 @@ func (r *report) heard(e script.Event) {
 // end handles the end of a step. A skipped test counts as a failure, unless the step allows it.
 func (r *report) end(e script.Event) {
 	title, maySkip := e.Step, false
+	isCount := false
 	for _, s := range r.steps {
 		if s.Name == e.Step {
 			title, maySkip = title+": "+s.Title, s.MaySkip
+			isCount = s.Show == script.CountFile
 		}
 	}
 	wrong := e.Text
-	if e.Shown != "" {
+	if isCount && wrong == "" {
+		var n script.Count
+		if err := json.Unmarshal([]byte(e.Shown), &n); err != nil {
+			wrong = "its result: " + err.Error()
+		} else {
+			r.counts[e.Step] = n
+			r.passed = append(r.passed, e.Step)
+			// The guest's seconds are no time, so the line has none.
+			r.say("ok    %s: %.0f instructions and %.2f packets for a value", e.Step, n.All.Sum(),
+				n.Packets)
+			return
+		}
+	}
+	if e.Shown != "" && !isCount {
 		var result clusterResult
 		if err := json.Unmarshal([]byte(e.Shown), &result); err != nil && wrong == "" {
 			wrong = "its result: " + err.Error()

@@ -56,6 +56,8 @@ type Step struct {
 	Package  string     `json:"-"`              // whose tests it needs as a program
 	MaySkip  bool       `json:"-"`              // some of its tests may be skipped
 	Since    string     `json:"-"`              // the first stock kernel that can do it; "": any
+	// the folders of further programs that it needs in /bin, by their names
+	Programs map[string]string `json:"-"`
 	// a file that the step writes; the End event carries it
 	Show string `json:"show,omitempty"`
 }

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+
+	"wirepaxos/tools/vmlab/script"
+)
+
+// With -count, QEMU's clock advances by a nanosecond for each instruction of the guest, and its
+// NICs move packets in no guest time. So the meter's times are counts, whatever else the host does.
+
+// countingLab is igbLab with one counted CPU. QEMU's igb tests unicast addresses against its
+// multicast filter too, so all NICs on the hub would take frames for an address that ends in 01.
+var countingLab = &lab{name: igbLab.name, flavour: igbLab.flavour, newQEMU: true, counts: true,
+	modules: igbLab.modules,
+	nics: []machineNIC{
+		{"igb-1", "02:00:00:00:00:71", plugHubs + 1, ""},
+		{"igb-2", "02:00:00:00:00:72", plugHubs + 1, ""},
+		{"igb-3", "02:00:00:00:00:73", plugHubs + 1, ""},
+		{"igb-4", "02:00:00:00:00:74", plugHubs + 1, ""},
+	}}
+
+// countingShape has that CPU. Each byte of `rep movsb` would count as an
+// instruction, so the CPU does not claim that it is fast (erms, fsrm). Idle time is skipped.
+// Random numbers and the date are fixed, so that runs repeat.
+var countingShape = shape{kernel: "nokaslr", qemu: "-smp 1 -m 2048 -accel tcg " +
+	"-cpu max,-erms,-fsrm -icount shift=0,sleep=off -seed 1 -rtc clock=vm,base=2026-01-01"}
+
+// countedSetups are the columns of the table. Busy polling is not among them: it needs a loop that
+// never sleeps, and the same system call runs the driver whether or not a packet waits.
+var countedSetups = []string{script.ZeroCopy, script.Copy, script.UDP, script.Etcd}
+
+// countedLoads are the rows of the table, as points without a set-up.
+func countedLoads() (loads []script.Point) {
+	for _, key := range []bool{true, false} {
+		loads = append(loads, script.Point{Key: key, Size: 64, InFlight: 1})
+		for _, size := range []int{64, 1000, 4096} {
+			loads = append(loads, script.Point{Key: key, Size: size, InFlight: 64})
+		}
+	}
+	return loads
+}
+
+// countSteps returns a step for each point.
+func countSteps(profile bool) (steps []script.Step) {
+	for _, setup := range countedSetups {
+		for _, p := range countedLoads() {
+			p.Setup, p.Profile = setup, profile
+			argument, _ := json.Marshal(p) // strings and numbers always marshal
+			step := script.Step{Name: p.Name(), Title: "instructions for a value",
+				Commands: [][]string{{"/bin/meter", string(argument)}}, TimeoutS: stepTimeS,
+				Show: script.CountFile, Programs: map[string]string{"meter": "./tools/vmlab/meter"}}
+			if setup == script.Etcd {
+				step.Programs["wirepaxos-peers"] = "./bench/peers"
+			}
+			steps = append(steps, step)
+		}
+	}
+	return steps
+}
+
+// count counts the instructions of steps, prints them, and compares them with the recorded ones.
+func (o *options) count(ctx context.Context, steps []script.Step, out io.Writer) error {
+	r := o.newReport(steps, out)
+	failure := o.checkIn(ctx, countingLab, r)
+	if len(r.counts) == 0 {
+		return failure
+	}
+	r.counts.write(out)
+	if failure != nil {
+		return failure
+	}
+	text, err := os.ReadFile(recordFile)
+	if err != nil {
+		return err
+	}
+	recorded, err := parseRecord(string(text))
+	if err != nil {
+		return fmt.Errorf("%s: %w", recordFile, err)
+	}
+	if o.update {
+		return os.WriteFile(recordFile, []byte(recorded.with(r.counts).String()), 0o644)
+	}
+	return recorded.compare(r.counts, out)
+}

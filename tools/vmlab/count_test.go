@@ -1,0 +1,79 @@
+//go:build system || long
+
+package main
+
+import (
+	"errors"
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"wirepaxos/tools/vmlab/script"
+)
+
+func countOf(all, leader float64) script.Count {
+	return script.Count{All: script.Split{Kernel: all / 4, Program: all * 3 / 4},
+		Leader: script.Split{Kernel: leader / 2, Program: leader / 2}}
+}
+
+func TestRiseOfACountFails(t *testing.T) {
+	before := counts{"udp-64x64-key": countOf(1000, 400), "etcd-64x64-key": countOf(1000, 400)}
+	recorded, err := parseRecord(record{}.with(before).String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		name        string
+		all, leader float64
+		fails       bool
+	}{
+		{"udp-64x64-key", 1090, 430, false},
+		{"udp-64x64-key", 500, 200, false},
+		{"udp-64x64-key", 1110, 400, true},
+		{"udp-64x64-key", 1000, 450, true},
+		{"udp-64x64-plain", 1, 1, true}, // it is not recorded
+		{"udp-64x1-key", 2000, 800, false},
+		{"etcd-64x64-key", 2000, 800, false},
+	} {
+		err := recorded.compare(counts{c.name: countOf(c.all, c.leader)}, io.Discard)
+		if errors.Is(err, errFailed) != c.fails {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestEveryPointIsRecorded(t *testing.T) {
+	text, err := os.ReadFile("../../" + recordFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	recorded, err := parseRecord(string(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	steps := countSteps(false)
+	for _, step := range steps {
+		if _, ok := recorded[step.Name]; !ok {
+			t.Errorf("%s lacks %s: run `make instructions UPDATE=1`", recordFile, step.Name)
+		}
+	}
+	if len(recorded) != len(steps) {
+		t.Errorf("%s has %d points, want %d", recordFile, len(recorded), len(steps))
+	}
+}
+
+func TestCountsAsText(t *testing.T) {
+	zeroCopy := countOf(600, 200)
+	zeroCopy.Functions = map[string]float64{"kernel.igb_poll": 100, "kernel.xsk_poll": 50,
+		"a/b.(*T).f": 300, "a/b.g[go.shape.c/d.E]": 150}
+	var b strings.Builder
+	counts{"zerocopy-1000x64-key": zeroCopy, "udp-1000x64-key": countOf(1000, 250)}.write(&b)
+	text := strings.Join(strings.Fields(b.String()), " ")
+	for _, want := range []string{"by package: 450 75.0 % a/b 150 25.0 % kernel ",
+		"1000 64 yes 600 25 % 1000 25 % 0.60 ", "1000 64 yes 200 50 % 250 50 % 0.80 "} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in\n%s", want, b.String())
+		}
+	}
+}

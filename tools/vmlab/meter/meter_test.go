@@ -1,0 +1,84 @@
+//go:build system || long
+
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos/control"
+	"wirepaxos/tools/vmlab/script"
+)
+
+func TestWindowMustBeACount(t *testing.T) {
+	const ms = time.Millisecond
+	begin := reading{values: 500, at: 7 * ms, busy: 3 * ms, packets: 40}
+	end := reading{values: 1500, at: 107 * ms, now: begin.now.Add(100 * ms), busy: 103 * ms,
+		packets: 2040}
+	instructions, packets, err := perValue(begin, end, 0)
+	if instructions != 100_000 || packets != 2 || err != nil {
+		t.Errorf("%v instructions and %v packets: %v", instructions, packets, err)
+	}
+	if _, _, err := perValue(begin, end, 1); err == nil || !strings.Contains(err.Error(), "lost") {
+		t.Errorf("with a lost frame: %v", err)
+	}
+	end.busy -= 2 * ms
+	if _, _, err := perValue(begin, end, 0); err == nil || !strings.Contains(err.Error(), "idle") {
+		t.Errorf("with an idle CPU: %v", err)
+	}
+}
+
+func TestSetupIsTheOneNamed(t *testing.T) {
+	ports := map[string]dataplane.Info{script.UDP: {}, script.Copy: {Mode: "copy"},
+		script.ZeroCopy: {Mode: "zerocopy"}}
+	for named := range ports {
+		for got, info := range ports {
+			w := &wirepaxos{point: script.Point{Setup: named}}
+			s := &control.Status{Ports: []control.PortStatus{{Info: info}}}
+			if err := w.checkSetup(s, false); (err == nil) != (named == got) {
+				t.Errorf("%s in place of %s: %v", got, named, err)
+			}
+			w.point.Key = true
+			if w.checkSetup(s, false) == nil {
+				t.Errorf("%s is taken without its key", named)
+			}
+		}
+	}
+}
+
+func TestKernelShare(t *testing.T) {
+	const leader, other = 10, 20
+	words := map[rune]event{
+		'L': {kind: inKernel, pid: leader}, 'O': {kind: inKernel, pid: other},
+		'u': {kind: inProgram, pid: leader},
+		'(': {kind: interruptBegins}, ')': {kind: interruptEnds},
+		'1': {kind: pollEnds, raw: []byte("..igb-1\x00")},
+		'2': {kind: pollEnds, raw: []byte("..igb-2\x00")},
+	}
+	for trace, want := range map[string]float64{
+		"LuOOO":        0.25,   // system calls
+		"(OOO1)O":      0.75,   // the leader's NIC interrupts another process
+		"(LLL2)L":      0.25,   // and the reverse
+		"(O(O1L2L)":    0.5,    // two NICs; the rest of the interrupt follows the last
+		"(L)(O)":       0.5,    // timers
+		"(O1)L2O1OOOO": 2. / 7, // a process that polls by itself
+	} {
+		var events []event
+		for _, word := range trace {
+			events = append(events, words[word])
+		}
+		if got := kernelShare(events, leader, "igb-1"); got != want {
+			t.Errorf("%s: the leader has %v, want %v", trace, got, want)
+		}
+	}
+}
+
+func TestTCPLosses(t *testing.T) {
+	n, err := tcpLosses("TcpExt: TCPFastRetrans TCPLossProbes TCPTimeouts TCPLossProbeRecovery\n" +
+		"TcpExt: 1 90 2 4\nIpExt: InOctets\nIpExt: 5\n")
+	if n != 7 || err != nil {
+		t.Errorf("%d, %v", n, err)
+	}
+}

@@ -1,0 +1,199 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/paxos/control"
+	"wirepaxos/tools/vmlab/script"
+)
+
+// farRTT is the round trip from which a link takes its path for a far one, which costs more.
+const farRTT = time.Millisecond
+
+const (
+	wirepaxosProgram = "/bin/wirepaxos"
+	clusterFile      = "/tmp/cluster.toml"
+	keyFile          = "/tmp/cluster.key"
+)
+
+// wirepaxos runs the commands "replica" and "client", and asks them through their control sockets.
+type wirepaxos struct {
+	point  script.Point
+	hosts  hosts
+	leader *host
+}
+
+func (w *wirepaxos) start(ctx context.Context) (leader *host, err error) {
+	if _, err := os.Stat(keyFile); err != nil {
+		if err := exec.Command(wirepaxosProgram, "key", "new", keyFile).Run(); err != nil {
+			return nil, fmt.Errorf("key new: %w", err)
+		}
+	}
+	if err := os.WriteFile(clusterFile, []byte(w.cluster()), 0o644); err != nil {
+		return nil, err
+	}
+	// Each process starts on an idle CPU, so that the links measure a short round trip.
+	for i, h := range w.hosts[:replicas] {
+		if err := w.launch(ctx, h, fmt.Sprint("replica --id ", i+1)); err != nil {
+			return nil, err
+		}
+		if err := await(func() error { return isUp(h) }); err != nil {
+			return nil, err
+		}
+	}
+	if err := await(w.findLeader); err != nil {
+		return nil, err
+	}
+	// As in `bench peers`, the client writes the bytes of few values: etcd/raft's writes none.
+	load := fmt.Sprintf("client --id 4 --size %d --outstanding %d --sampled --warmup 1h "+
+		"--ready %v --progress=false", w.point.Size, w.point.InFlight, startBound)
+	if err := w.launch(ctx, w.hosts[replicas], load); err != nil {
+		return nil, err
+	}
+	return w.leader, w.hosts[replicas].awaitLoad()
+}
+
+// cluster returns the cluster file. Its timeouts are long because all processes share one CPU.
+func (w *wirepaxos) cluster() string {
+	transport := "afxdp"
+	if w.point.Setup == script.UDP {
+		transport = "udp"
+	}
+	text := fmt.Sprintf(`cluster = "0x766d6c61622d6963"
+transport = %q
+storage = "memory"
+max_value = 8192
+encrypt = %v
+
+[timing]
+heartbeat = "200ms"
+leader_timeout = "3s"
+`, transport, w.point.Key)
+	for i, h := range w.hosts {
+		roles := `"acceptor", "proposer", "learner"`
+		if i == replicas {
+			roles = `"client"`
+		}
+		text += fmt.Sprintf("\n[[node]]\nid = %d\nroles = [%s]\n", i+1, roles)
+		if w.point.Setup == script.UDP {
+			text += fmt.Sprintf("ip = \"%v\"\n", h.ip)
+		} else {
+			text += fmt.Sprintf("interface = %q\nmac = \"%v\"\n", h.nic, h.mac)
+		}
+	}
+	return text
+}
+
+// launch starts a role on a host.
+func (w *wirepaxos) launch(ctx context.Context, h *host, role string) error {
+	line := fmt.Sprintf("%s --config %s --control %s --experiment --quiet --nice 0",
+		role, clusterFile, socketOf(h))
+	if w.point.Key {
+		line += " --key " + keyFile
+	}
+	if mode := w.mode(); mode != "" {
+		line += " --mode " + mode
+	}
+	return h.inside(h.command(ctx, wirepaxosProgram, strings.Fields(line)...).Start)
+}
+
+// mode returns the mode that the ports must have.
+func (w *wirepaxos) mode() string {
+	switch w.point.Setup {
+	case script.UDP:
+		return ""
+	case script.Copy:
+		return afxdp.ModeCopy
+	}
+	return afxdp.ModeZeroCopy
+}
+
+func socketOf(h *host) string { return "/tmp/" + h.nic + ".sock" }
+
+func statusOf(h *host) (s control.Status, err error) {
+	if err := control.Ask(socketOf(h), "status", &s); err != nil {
+		return s, fmt.Errorf("the process on %s: %w", h.nic, err)
+	}
+	return s, nil
+}
+
+func isUp(h *host) error {
+	s, err := statusOf(h)
+	if err == nil && len(s.Proposers) == 0 {
+		return fmt.Errorf("the replica on %s is still starting", h.nic)
+	}
+	return err
+}
+
+// findLeader succeeds once all replicas follow the same one.
+func (w *wirepaxos) findLeader() error {
+	w.leader = nil
+	for _, h := range w.hosts[:replicas] {
+		s, err := statusOf(h)
+		if err != nil {
+			return err
+		}
+		id := s.Proposers[0].Leader
+		if id == 0 || (w.leader != nil && w.leader != w.hosts[id-1]) {
+			return fmt.Errorf("the replica on %s follows node %d: %q", h.nic, id, s.Trouble)
+		}
+		w.leader = w.hosts[id-1]
+	}
+	return nil
+}
+
+func (w *wirepaxos) progress() (values uint64, at time.Duration, err error) {
+	s, err := statusOf(w.leader)
+	if err != nil {
+		return 0, 0, err
+	}
+	// The loop reads both between two cycles.
+	return s.Learners[0].Delivered, control.Span(s.Proposers[0].SinceS), nil
+}
+
+func (w *wirepaxos) losses() (lost uint64, err error) {
+	for _, h := range w.hosts {
+		s, err := statusOf(h)
+		if err != nil {
+			return 0, err
+		}
+		if err := w.checkSetup(&s, h == w.leader); err != nil {
+			return 0, fmt.Errorf("the process on %s: %w", h.nic, err)
+		}
+		lost += s.Usage.Drops + s.Usage.Retries + s.Ports[0].RxSlow
+		for _, sender := range s.Senders {
+			lost += sender.Lost
+		}
+	}
+	return lost, nil
+}
+
+// checkSetup returns an error unless a process runs as the point's name says.
+func (w *wirepaxos) checkSetup(s *control.Status, isLeader bool) error {
+	port := s.Ports[0].Info
+	for _, peer := range s.Peers {
+		getsValues := isLeader && peer.Node <= replicas
+		if len(s.Proposers) == 0 { // the client
+			getsValues = w.hosts[peer.Node-1] == w.leader
+		}
+		if getsValues && time.Duration(peer.MinRTTNs) >= farRTT {
+			return fmt.Errorf("it takes the path to node %d for a far one", peer.Node)
+		}
+	}
+	switch {
+	case port.Mode != w.mode():
+		return fmt.Errorf("its mode is %q, not %q", port.Mode, w.mode())
+	case s.Encrypted != w.point.Key:
+		return fmt.Errorf("its encryption is %v, not %v", s.Encrypted, w.point.Key)
+	case isLeader && !s.Proposers[0].Leads:
+		return errors.New("it leads no longer")
+	}
+	return nil
+}
