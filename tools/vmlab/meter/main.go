@@ -47,6 +47,9 @@ func countedWindows(p script.Point) (n int, length time.Duration) {
 	return 1, 200*time.Millisecond + time.Duration(p.Size)*20*time.Microsecond
 }
 
+// maxStarts bounds the starts of a cluster that end with errFar.
+const maxStarts = 10
+
 // maxIdle is the share of the counted window in which the CPU may be idle.
 const maxIdle = 0.01
 
@@ -77,6 +80,17 @@ func run(args []string) error {
 	if err != nil {
 		return err
 	}
+	for try := 1; ; try++ {
+		err := measure(p, hosts)
+		if !errors.Is(err, errFar) || try == maxStarts {
+			return err
+		}
+		fmt.Printf("%v: the cluster starts again\n", err)
+	}
+}
+
+// measure starts a cluster, writes its count, and ends it.
+func measure(p script.Point, hosts hosts) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer hosts.wait()
 	defer cancel()
@@ -86,6 +100,9 @@ func run(args []string) error {
 	}
 	leader, err := s.start(ctx)
 	if err != nil {
+		return err
+	}
+	if _, err := s.losses(); err != nil { // a wrong set-up fails at once
 		return err
 	}
 	if err := takeTurns(); err != nil { // no sooner: a start would hold up the first round trips

@@ -17,6 +17,9 @@ import (
 // farRTT is the round trip from which a link takes its path for a far one, which costs more.
 const farRTT = time.Millisecond
 
+// errFar is an artefact of the shared CPU: another process has delayed the first answer of a link.
+var errFar = errors.New("it has measured a long round trip")
+
 const (
 	wirepaxosProgram = "/bin/wirepaxos"
 	clusterFile      = "/tmp/cluster.toml"
@@ -184,7 +187,7 @@ func (w *wirepaxos) checkSetup(s *control.Status, isLeader bool) error {
 			getsValues = w.hosts[peer.Node-1] == w.leader
 		}
 		if getsValues && time.Duration(peer.MinRTTNs) >= farRTT {
-			return fmt.Errorf("it takes the path to node %d for a far one", peer.Node)
+			return fmt.Errorf("%w to node %d", errFar, peer.Node)
 		}
 	}
 	switch {
