@@ -35,7 +35,7 @@ func newSim() *cobra.Command {
 		Use:   "sim",
 		Short: "Simulate clusters under faults and check safety and liveness",
 		Long: `Simulates whole clusters in virtual time: the code of production on a simulated network,
-with simulated clocks and disks. Faults happen for about a second; then the cluster must
+with simulated clocks and disks. Faults happen for a second or a few; then the cluster must
 serve every client again and bring all learners to the same state.
 
 A seed always gives the same run, to the byte. For a seed that fails, the command that
@@ -46,6 +46,7 @@ trimming and linearizability.
 
 The profiles "ordinary" and "copies" compose small steps, and check docs/guarantees.md. They
 shrink a history that fails, and print its steps, which can be repeated with real processes.
+The steps of any seed are the lines of --trace that have "==".
 
 Profiles:` + profiles.String(),
 		Example: `  wirepaxos sim --seeds 2000 --profile chaos

@@ -183,11 +183,17 @@ func (r *Report) Print(w io.Writer) {
 
 // printPromise prints the share of the histories that were judged to their end.
 func (r *Report) printPromise(w io.Writer) {
+	inside := Count{}
+	isJudged := false
 	for _, c := range r.Features {
 		if c.Name == insidePromise {
-			fmt.Fprintf(w, "promise: %d of %d histories stayed inside it (%d %%); the others "+
-				"were judged until they left it\n", c.N, r.Seeds, 100*c.N/r.Seeds)
+			inside = c
 		}
+		isJudged = isJudged || c.Name == insidePromise || strings.HasPrefix(c.Name, outsidePromise)
+	}
+	if isJudged {
+		fmt.Fprintf(w, "promise: %d of %d histories stayed inside it (%d %%); the others "+
+			"were judged until they left it\n", inside.N, r.Seeds, 100*inside.N/r.Seeds)
 	}
 }
 
