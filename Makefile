@@ -152,7 +152,7 @@ kernels: ## test on Debian's kernels 5.10, 6.1 and 6.12 in QEMU, with 2 and with
 	@$(GO) run ./tools/vmlab -kernel all -shape small,server $(VMFLAGS)
 
 .PHONY: mutants
-mutants: ## break the protocol in each known way and check that the simulator notices
+mutants: ## break the protocol in each known way and check that the simulator or a named test notices
 	$(SHARED) $(GO) run ./tools/mutants $(MUTANTFLAGS)
 
 .PHONY: bench

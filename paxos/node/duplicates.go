@@ -36,12 +36,12 @@ type duplicates struct {
 	telling transport.Duplicate // the loop does not touch it while tell runs
 
 	// These are about the first local acceptor, which speaks for the process.
-	hadVote   bool // in this run
-	confirmed bool // it has passed a rollback check
-	yielded   atomic.Bool
-	why       error      // the exclusion of a process that has yielded
-	mark      *wal.Work  // nil: the mark is on disk
-	probe     *diskProbe // nil: it has no log
+	hadVote   bool        // in this run
+	confirmed bool        // it has passed a rollback check
+	yielded   atomic.Bool // the manual calls that fenced; Node.fenced is another mechanism
+	why       error       // the exclusion of a process that has yielded
+	mark      *wal.Work   // nil: the mark is on disk
+	probe     *diskProbe  // nil: it has no log
 }
 
 type sighting struct {
