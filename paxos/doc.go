@@ -46,7 +46,7 @@
 //	reads     the read index
 //	thrifty   which messages may wait; the transport of package node delays them
 //
-// Each rule of the protocol has a script under testdata. bench_test.go runs whole groups on a
+// Each rule of the protocol has a script under testdata. network_test.go runs whole groups on a
 // network that loses, duplicates and reorders messages, with a checker that shares no code with the
 // roles.
 package paxos

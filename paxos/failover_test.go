@@ -9,7 +9,7 @@ import (
 	"wirepaxos/paxos/internal/wire"
 )
 
-// Failover in virtual time, on the network of bench_test.go. A message takes up to 1 ms there.
+// Failover in virtual time, on the network of network_test.go. A message takes up to 1 ms there.
 
 const benchTimeout Time = 50e6 // the leader timeout
 

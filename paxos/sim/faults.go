@@ -13,14 +13,14 @@ type faults struct {
 	ended bool
 	tally Tally // faults that happened, by kind
 
-	// Link faults (badlinks.go).
+	// Link faults (fault_links.go).
 	wires random
 	cuts  random
 	link  simwire.Faults // of all links, except while one is bad
 	calm  simwire.Faults // of all links after the end
 	cutBy [][]int        // how many partitions cut a link, by sender and receiver
 
-	// Machine faults (crashes.go, diskfaults.go).
+	// Machine faults (fault_crash.go, fault_disk.go).
 	machines random
 	aimed    random
 	disks    random
@@ -31,7 +31,8 @@ type faults struct {
 	misled   *machine      // has another cluster file than all others; may be nil
 	restored *machine      // the last one whose disk was rolled back; may be nil
 
-	// Operator actions (sessions.go, handover.go, members.go, absences.go).
+	// Operator actions (machine_sessions.go, fault_handover.go, fault_members.go,
+	// fault_acceptor_absent.go).
 	clients   random
 	operators random
 	members   random

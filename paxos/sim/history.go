@@ -48,7 +48,7 @@ type history struct {
 	visitors    []*server
 	visitRandom random
 
-	// Only with remote clients: see callers.go.
+	// Only with remote clients: see profile_callers.go.
 	shown  int            // the most writes that one of them has seen
 	places map[uint64]int // of the writes, from 1
 	hashes []uint64       // by the number of writes

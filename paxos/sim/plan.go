@@ -24,7 +24,7 @@ type plan struct {
 	gaps       bool // applications may skip values that acceptors have trimmed
 	replicas   bool // learners run replicas, also those of clients on their machines: see host
 
-	plain paxos.NodeSet // learners that miss values although others must not: see plain.go
+	plain paxos.NodeSet // learners that miss values although others must not: see profile_plain.go
 
 	lines lineLimits
 

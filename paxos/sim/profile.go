@@ -31,7 +31,7 @@ import (
 //   - Operators ask for handovers and for membership changes, also impossible ones, and start a
 //     machine with a cluster file that the others do not have. They switch an acceptor's machine
 //     off for good as soon as they are told that it may go.
-//   - Programs: in some runs some machines begin with an older one (levels.go).
+//   - Programs: in some runs some machines begin with an older one (fault_old_release.go).
 //   - Attackers: one sees every frame, and forges, alters and replays frames. In some runs it has
 //     the key of a client. Frames are authenticated then, and operators rotate the keys.
 type Profile struct {
@@ -56,14 +56,14 @@ type Profile struct {
 	diskNs       int64 // a disk is slow, full or gone
 	powerNs      int64 // all machines lose power
 	rotNs        int64 // a bit of an acceptor's log flips
-	disasterNs   int64 // a disaster recovery from copies of the disks (disaster.go)
+	disasterNs   int64 // a disaster recovery from copies of the disks (fault_disaster.go)
 	rollbackNs   int64 // a machine's disk is rolled back
 	gapNs        int64 // a learner gets no votes
 	behindNs     int64 // a learner is cut off until it needs a snapshot
 	flawNs       int64 // the state of a replica is corrupted, once in a run
 	attackNs     int64 // an attacker sends a few hostile frames
 	keysNs       int64 // an operator rotates a machine's keys; 0: there are no keys
-	linesNs      int64 // the lines of a machine change (lines.go); 0: they have no limits
+	linesNs      int64 // a machine's lines change (fault_link_limits.go); 0: they have no limits
 
 	rttNs int64 // the longest round trip that lines add; each run draws its own share
 	rates bool  // lines have rates and queues
@@ -75,22 +75,22 @@ type Profile struct {
 	small        bool     // queues, windows and rings may be very small
 	durable      bool     // acceptors have a log
 	replicas     bool     // all learners run replicas: see host
-	timed        bool     // their commands take leases: see deadlines.go and spin.go
-	plain        bool     // one learner runs no replica: see plain.go
-	deployed     bool     // every node has all roles: see deployed.go
-	roster       bool     // deployed, with the members in the log: see roster.go
+	timed        bool     // their commands take leases: see profile_leases.go and profile_spin.go
+	plain        bool     // one learner runs no replica: see profile_plain.go
+	deployed     bool     // every node has all roles: see profile_deployed.go
+	roster       bool     // deployed, with the members in the log: see profile_roster.go
 	history      bool     // servers found the cluster themselves: see history.go
-	callers      bool     // a history with remote clients: see callers.go
-	overload     bool     // such a history whose commands take time: see overload.go
+	callers      bool     // a history with remote clients: see profile_callers.go
+	overload     bool     // such a history whose commands take time: see profile_overload.go
 	ordinary     bool     // a history of small steps that overlap: see ordinary.go
 	duplicates   bool     // such a history that always has second processes of its members
-	rots         bool     // deployed, with damaged disks in place of its faults: see rot.go
-	disks        bool     // deployed, with disks that fail and fill in their place: see episodes.go
+	rots         bool     // deployed, with damaged disks in place of its faults: see profile_rot.go
+	disks        bool     // deployed, but its disks fail and fill instead: see profile_disks.go
 	tears        bool     // leaders change in the middle of values in fragments
 	narrow       bool     // frames exceed every path's MTU from the start
 	half         bool     // one machine of a healthy cluster partly fails: see halfAlive
-	chokes       bool     // links of a healthy cluster become narrow: see choked.go
-	jitters      bool     // a load starts on links whose delay has changed: see jitter.go
+	chokes       bool     // links of a healthy cluster become narrow: see profile_choked.go
+	jitters      bool     // a load starts on links whose delay has changed: see profile_jitter.go
 	fixed        func(p *plan)
 	tricks       []stranger.Trick // the attacks; nil: all
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // The error sweep fails each file operation of a life (life_test.go) in turn, and checks the
-// promise of supervisor.go. If all disks had the fault, no vote may be lost either.
+// promise of machine_supervisor.go. If all disks had the fault, no vote may be lost either.
 
 var (
 	sweepTrace = flag.Bool("sweep.trace", false, "print every frame and event of the error sweep")

@@ -15,7 +15,7 @@ import (
 // world is one run: the machines, the network between them, and the events to come. Times are
 // virtual, in nanoseconds from the start.
 type world struct {
-	flawed []*machine // whose state was corrupted: see flaws.go
+	flawed []*machine // whose state was corrupted: see fault_corrupt_state.go
 
 	plan     *plan
 	profile  *Profile
@@ -50,7 +50,7 @@ type world struct {
 	steps     []step // of the profile "ordinary"
 	isOutside bool   // they have left the promise, which ends the run
 
-	upgraded     bool  // while it runs: see levels.go
+	upgraded     bool  // while it runs: see fault_old_release.go
 	missingAfter int64 // as in node.Config
 
 	pollAt      int64        // when await polls next

@@ -10,8 +10,8 @@ import (
 )
 
 // A blocking command never blocks in the store: without data it replies null, as Redis does on
-// timeout. The store then queues it as a waiter (handoff.go), or the server retries it when
-// Store.Ready reports one of its keys.
+// timeout. The store then queues it as a waiter (blocking_handoff.go), or the server retries it
+// when Store.Ready reports one of its keys.
 
 var (
 	errTimeout         = errors.New("ERR timeout is not a float or out of range")

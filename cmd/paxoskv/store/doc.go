@@ -16,8 +16,9 @@
 // the budget or another limit is rolled back (undo.go). An expensive burst is left Unfinished, and
 // the server resubmits the rest.
 //
-// Blocked commands are part of the replicated state (waiters.go). The write that adds an element
-// serves them (handoff.go), and the element is put back if the client is gone (giveback.go).
+// Blocked commands are part of the replicated state (blocking_waiters.go). The write that adds an
+// element serves them (blocking_handoff.go), and the element is put back if the client is gone
+// (blocking_giveback.go).
 //
 // A read-only request can bypass the log: see Store.Read. It does so unless one of its keys is
 // about to expire (readclock.go). A request with bounded cost may run on the replica's event loop
@@ -25,16 +26,17 @@
 //
 // Commands are deterministic: they depend only on the state, the request and the cluster's feature
 // level (package feature). Time is the replicated clock, and the log position seeds random numbers.
-// Commands are grouped by data type: strings.go, hashes.go, and so on. Keyspace notifications
-// (events.go) and cache invalidations (observe.go) are derived from a command's changes. Servers
-// also use the log for control messages (note.go) and to choose Sentinel's master (primary.go).
+// Commands are grouped by data type: cmd_strings.go, cmd_hashes.go, and so on. Keyspace
+// notifications (events.go) and cache invalidations (observe.go) are derived from a command's
+// changes. Servers also use the log for control messages (note.go) and to choose Sentinel's master
+// (primary.go).
 //
 // # Keys
 //
 // A database finds its keys in a hash table of small segments (keytable.go). A key with a small
-// string or collection is one object without pointers (slot.go, smallcollections.go), and SET
-// overwrites a string in place. Any other key has an entry with a value. Only expiry times and the
-// elements of large values are in trees.
+// string or collection is one object without pointers (slot.go, type_packed_collections.go), and
+// SET overwrites a string in place. Any other key has an entry with a value. Only expiry times and
+// the elements of large values are in trees.
 //
 // Scanning: the table keeps its keys in the order of their hashes, whatever its shape and history.
 // That is the order of SCAN, KEYS, RANDOMKEY and checkpoints, and a cursor is a hash.

@@ -30,7 +30,7 @@ type host struct {
 	timed      *timedApplication // around app; nil unless the profile is timed
 	checked    checked
 	all        *registers  // of the same learner
-	reader     node.Reader // the learner's register reader (reads.go); may be nil
+	reader     node.Reader // the learner's register reader (app_reads.go); may be nil
 	random     random
 	calls      []*hostCall
 	sessions   map[uint64]client.SessionID // of the values that are under way, by sequence

@@ -16,8 +16,8 @@ type Ticket uint64
 // Node returns the replica of the command's client.
 func (t Ticket) Node() uint16 { return uint16(t) }
 
-// waiter is a blocking command in the replicated state: see handoff.go. It never changes, since a
-// checkpoint may be reading it.
+// waiter is a blocking command in the replicated state: see blocking_handoff.go. It never changes,
+// since a checkpoint may be reading it.
 type waiter struct {
 	ticket             Ticket
 	order              uint64 // sequence number, set when it blocks and again when it is served

@@ -14,7 +14,7 @@ import (
 )
 
 // The profile "callers" is a history with remote clients. They write to the ledger and query it,
-// while members are changed, restarted, paused and cut off (callers_faults.go).
+// while members are changed, restarted, paused and cut off (profile_callers_faults.go).
 //
 // A request is an id u64, the length of the result's padding u16, the milliseconds that it takes
 // u16, and any bytes.
@@ -210,7 +210,7 @@ func (h *history) noteQuery(query []byte) int64 {
 func (c *caller) check(k *call.Call) {
 	h, p := c.h, k.Owner.(*promise)
 	kind := [...]string{remoteWrites, remoteQueries, staleQueries}[k.Kind]
-	if k.Status == 0 && k.Deadline != 0 { // it was given up: see overload.go
+	if k.Status == 0 && k.Deadline != 0 { // it was given up: see profile_overload.go
 		c.open--
 		return
 	}

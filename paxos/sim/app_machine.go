@@ -16,7 +16,7 @@ type application struct {
 	states  [replicaKeys]check.Register
 	applied uint64
 	time    time.Duration
-	flaw    uint64 // see flaws.go
+	flaw    uint64 // see fault_corrupt_state.go
 
 	longPercent uint32 // share of commands that must not be applied on the loop
 	onLoop      *bool  // nil: the loop applies none

@@ -8,7 +8,7 @@ import (
 )
 
 // The profile "disks" has episodes in which one, two or all disks return errors or fill up. The
-// disks have the size that the RUNBOOK asks for. supervisor.go has the promise.
+// disks have the size that the RUNBOOK asks for. machine_supervisor.go has the promise.
 
 const (
 	errorEpisodes    = "disks with errors for a while"

@@ -13,7 +13,8 @@ import (
 //  2. After each command, script or transaction, the waiters on the changed keys are served in FIFO
 //     order. The store keeps their replies, and calls Store.Unparked.
 //  3. The client's replica fetches the reply with Collect, and only then answers.
-//  4. If the client or its replica is gone, Cancel gives back what was taken (giveback.go).
+//  4. If the client or its replica is gone, Cancel gives back what was taken
+//     (blocking_giveback.go).
 //
 // So nobody can take an element from a waiter, and a waiter that has died loses none.
 //
