@@ -170,7 +170,8 @@ func isBehind(own, other transport.Standing) bool {
 func (n *Node) noteDuplicate(found transport.Duplicate) {
 	d := &n.duplicates
 	s := &d.seen[found.Node]
-	isNews := n.now >= s.until
+	hasJustYielded := found.Other.Yielded && !s.Other.Yielded
+	isNews := n.now >= s.until || hasJustYielded
 	*s = sighting{found, n.now + max(minDuplicateNs, n.leaderSilence())}
 	own := n.standing()
 	if n.here.Has(found.Node) && n.mayYield(own, &found) && isBehind(own, found.Other) {

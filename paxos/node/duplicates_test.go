@@ -90,6 +90,7 @@ func TestCopyYields(t *testing.T) {
 			w.expectText(w.logs[1].String(), "node 3 runs twice: at 10.0.0.3:7471, and at "+at)
 			w.expectText(original.String(), "node 3 runs twice: here, and ", at)
 			w.expectText(fmt.Sprint(h[3].node.Health(w.Now).Causes), "as a copy at "+at)
+			w.expectText(original.String(), "and as a copy at "+at, "Stop the copy")
 			w.expectText(w.logs[3].String(), "it is a copy", "The other process is at 10.0.0.3:7471")
 			if says := w.status(second).Trouble; len(says) != 1 || !strings.Contains(says[0], ".yielded") {
 				t.Errorf("the copy says %q", says)
