@@ -13,7 +13,7 @@ func runAndShrink(cfg Config) Result {
 	}
 	cfg.Trace = nil
 	return shrink(r, func(steps []step) Result {
-		cfg.steps = append([]step{}, steps...) // nil would draw new ones
+		cfg.steps = &steps
 		return Run(cfg)
 	})
 }

@@ -73,7 +73,7 @@ var shrunkHistories = []struct {
 
 func TestShrunkHistories(t *testing.T) {
 	for _, c := range shrunkHistories {
-		r := Run(Config{Seed: c.seed, Profile: ordinaryProfile(t), steps: c.steps})
+		r := Run(Config{Seed: c.seed, Profile: ordinaryProfile(t), steps: &c.steps})
 		if r.Violation != nil {
 			t.Errorf("%s: %v", c.name, r.Violation)
 		} else if !has(r.Features, insidePromise) {
@@ -86,7 +86,7 @@ func TestShrunkHistories(t *testing.T) {
 func TestRecordedStepsRepeatTheRun(t *testing.T) {
 	p := ordinaryProfile(t)
 	first := outcome(p, 2)
-	again := Run(Config{Seed: 2, Profile: p, steps: first.steps})
+	again := Run(Config{Seed: 2, Profile: p, steps: &first.steps})
 	if len(first.steps) == 0 || !slices.Equal(first.steps, again.steps) {
 		t.Errorf("the steps were %v, and then %v", first.steps, again.steps)
 	}

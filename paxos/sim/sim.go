@@ -16,7 +16,8 @@ type Config struct {
 	Profile *Profile
 	Trace   io.Writer // gets a line for each event; may be nil
 
-	steps []step // of the profile "ordinary", in place of those that the seed draws
+	// steps replaces those that the profile "ordinary" draws. A pointer keeps Config comparable.
+	steps *[]step
 }
 
 // Result is the outcome of a run.
@@ -77,7 +78,7 @@ func play(cfg *Config) (w *world) {
 		w = emptyWorld(cfg)
 		o := newOrdinary(w, cfg.Seed)
 		if cfg.steps != nil {
-			o.replay(cfg.steps)
+			o.replay(*cfg.steps)
 		} else {
 			o.playOrdinary(cfg.Seed)
 		}
