@@ -109,17 +109,12 @@ func measure(p script.Point, hosts hosts) error {
 		return err
 	}
 	time.Sleep(warmUp)
-	total, packets := math.Inf(1), 0.0
 	windows, length := countedWindows(p)
-	for range windows {
-		instructions, sent, err := count(s, hosts, length)
-		if err != nil {
-			return err
-		}
-		fmt.Printf("a window has %.0f instructions for a value\n", instructions)
-		if instructions < total {
-			total, packets = instructions, sent
-		}
+	total, packets, err := lowestCount(windows, func() (float64, float64, error) {
+		return count(s, hosts, length)
+	})
+	if err != nil {
+		return err
 	}
 	result, err := divide(total, hosts, leader, p.Profile)
 	if err != nil {
@@ -131,6 +126,34 @@ func measure(p script.Point, hosts hosts) error {
 		return err
 	}
 	return os.WriteFile(script.CountFile, text, 0o644)
+}
+
+// maxIdleWindows is how many windows of a point may be counted again because the CPU was idle.
+const maxIdleWindows = 3
+
+var errIdle = errors.New("the CPU was idle")
+
+// lowestCount counts some valid windows, and returns the one with the fewest instructions.
+func lowestCount(windows int, count func() (instructions, packets float64, err error)) (lowest,
+	packets float64, err error) {
+	lowest = math.Inf(1)
+	for idle := 0; windows > 0; {
+		instructions, sent, err := count()
+		if errors.Is(err, errIdle) && idle < maxIdleWindows {
+			idle++
+			fmt.Printf("%v: the window is counted again\n", err)
+			continue
+		}
+		if err != nil {
+			return 0, 0, err
+		}
+		windows--
+		fmt.Printf("a window has %.0f instructions for a value\n", instructions)
+		if instructions < lowest {
+			lowest, packets = instructions, sent
+		}
+	}
+	return lowest, packets, nil
 }
 
 // takeTurns gives SCHED_FIFO to this process and to those of the hosts. A loop then keeps the
@@ -218,7 +241,7 @@ func perValue(begin, end reading, lost uint64) (instructions, packets float64, e
 	case lost > 0:
 		return 0, 0, fmt.Errorf("%d frames were lost or sent again", lost)
 	case idle > maxIdle:
-		return 0, 0, fmt.Errorf("the CPU was idle for %.1f %% of the time", 100*idle)
+		return 0, 0, fmt.Errorf("%w for %.1f %% of the time", errIdle, 100*idle)
 	}
 	instructions = float64(end.at-begin.at) / float64(end.values-begin.values)
 	return instructions, float64(end.packets-begin.packets) / window * instructions, nil

@@ -82,3 +82,21 @@ func TestTCPLosses(t *testing.T) {
 		t.Errorf("%d, %v", n, err)
 	}
 }
+
+// A window in which the CPU was idle is no count. It is repeated, but not for ever.
+func TestIdleWindowIsCountedAgain(t *testing.T) {
+	for _, idle := range []int{maxIdleWindows, maxIdleWindows + 1} {
+		counted := 0
+		lowest, _, err := lowestCount(2, func() (float64, float64, error) {
+			counted++
+			if counted <= idle {
+				return 0, 0, errIdle
+			}
+			return float64(counted), 0, nil
+		})
+		fails := idle > maxIdleWindows
+		if (err != nil) != fails || (!fails && lowest != float64(idle+1)) {
+			t.Errorf("after %d idle windows: %v, %v", idle, lowest, err)
+		}
+	}
+}
