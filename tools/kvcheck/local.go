@@ -27,11 +27,14 @@ type local struct {
 	heard    []reply       // see events
 	watched  []store.Watch // see watching
 	skipped  time.Duration // see lapse
+
+	wallAtZero time.Duration // the wall clock when the replicated one showed 0
 }
 
 func (l *local) run(s session) (replies []reply, err error) {
 	*l = local{replicas: [2]*store.Store{store.New(), store.New()},
 		request: store.Request{Protocol: s.protocol}}
+	l.wallAtZero = time.Duration(time.Now().UnixNano()) - l.now()
 	l.replicas[1].Publish = func(_ bool, channel, message []byte) int {
 		l.heard = append(l.heard, heard(string(channel), string(message)))
 		return 0
@@ -60,17 +63,18 @@ func (l *local) run(s session) (replies []reply, err error) {
 	return replies, nil
 }
 
-var started = time.Now()
-
-// now returns the replicated clock.
-func (l *local) now() time.Duration { return time.Since(started) + l.skipped }
+// now returns the replicated clock. It counts requests, so that TTLs and idle times stay near those
+// of Redis however slowly the store runs.
+func (l *local) now() time.Duration {
+	return time.Second + time.Duration(l.position)*100*time.Microsecond + l.skipped
+}
 
 var differently = reply{kind: '-', text: "the replicas reply differently"}
 
 // apply runs a request on both replicas, and reports whether their results are the same.
 func (l *local) apply(r store.Request, now time.Duration) (result []byte, same bool) {
 	l.position++
-	r.Wall = time.Duration(time.Now().UnixNano())
+	r.Wall = l.wallAtZero + now
 	command := replica.Command{Data: r.Append(nil), Position: l.position, Time: now,
 		Level: store.Level}
 	result = l.replicas[0].Apply(command)

@@ -81,6 +81,9 @@ func (r *redis) run(s session) ([]reply, error) {
 	if _, err := r.events(); err != nil { // of the session before
 		return nil, err
 	}
+	if _, err := r.watch(argsOf(touched)); err != nil { // a shortened session may leave a watch
+		return nil, err
+	}
 	replies = replies[:0]
 	sent := 0
 	for _, c := range s.commands {
