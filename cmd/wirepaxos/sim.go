@@ -45,8 +45,7 @@ check agreement, order, exactly-once delivery, acknowledged values, ballots, pro
 trimming and linearizability.
 
 The profiles "ordinary" and "copies" compose small steps, and check docs/guarantees.md. They
-shrink a history that fails, and print its steps, which can be repeated with real processes.
-The steps of any seed are the lines of --trace that have "==".
+shrink a history that fails, and print its steps. In --trace, a step is a line with "==".
 
 Profiles:` + profiles.String(),
 		Example: `  wirepaxos sim --seeds 2000 --profile chaos
