@@ -46,9 +46,9 @@ func TestRoleHasPriority(t *testing.T) {
 }
 
 // Without the privilege everything runs on, and the report has the priority that there was.
+// The test is not parallel: it compares with this process's priority, which others may change.
 func TestPriorityIsRefused(t *testing.T) {
 	tier.System(t)
-	t.Parallel()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
