@@ -23,8 +23,9 @@ func newNIC() *cobra.Command {
 		Short: "Show network interfaces, and set one up for roles",
 		Long: `A NIC stays a Linux interface: roles use queues of it, and all other traffic goes to the kernel.
 
-All commands but list need root, print each change before they make it, and refuse an interface whose
-default route the machine or your ssh connection uses, unless --force is given. --dry-run only prints. No change survives a reboot.`,
+All commands but list need root, print each change before they make it, and refuse an interface
+whose default route the machine or your ssh connection uses, unless --force is given. --dry-run only
+prints. No change survives a reboot.`,
 		Example: `  wirepaxos nic list
   wirepaxos nic tune eth1 --loop-queue 0 --loop-cores 2 --busy-poll
   wirepaxos nic steer eth1 --ethertype 0x88B5 --queue 1
