@@ -58,8 +58,12 @@ func buildInitramfs(ctx context.Context, folder string, k *kit, s *script.Script
 	}
 	a.device("dev/console", 5, 1) // process 1 begins with it as standard input and output
 	programs := programsOf(s)
+	flags, err := k.lab.buildFlags(folder)
+	if err != nil {
+		return "", err
+	}
 	for _, name := range slices.Sorted(maps.Keys(programs)) { // the same image each time
-		content, err := build(ctx, filepath.Join(folder, filepath.Base(name)), programs[name])
+		content, err := build(ctx, filepath.Join(folder, filepath.Base(name)), programs[name], flags)
 		if err != nil {
 			return "", err
 		}
@@ -74,14 +78,10 @@ func buildInitramfs(ctx context.Context, folder string, k *kit, s *script.Script
 		a.file(file[1:], 0o644, content)
 		s.Modules = append(s.Modules, file)
 	}
-	readme, err := os.ReadFile("README.md")
-	if err != nil {
-		return "", err
-	}
-	a.file("etc/README.md", 0o644, readme)
-	a.file("etc/cluster.toml", 0o644, []byte(clusterFile()))
-	if err := addStates(a, folder); err != nil {
-		return "", err
+	if !k.lab.counts { // their sizes would shift the counts
+		if err := addTestFiles(a, folder); err != nil {
+			return "", err
+		}
 	}
 	text, err := json.Marshal(s)
 	if err != nil {
@@ -95,11 +95,32 @@ func buildInitramfs(ctx context.Context, folder string, k *kit, s *script.Script
 	return image, os.WriteFile(image, b.Bytes(), 0o644)
 }
 
-// build builds a program of this module for the guest.
-func build(ctx context.Context, output string, args []string) ([]byte, error) {
+// addTestFiles adds the files that the tests and the cluster of a guest read.
+func addTestFiles(a *archive, folder string) error {
+	readme, err := os.ReadFile("README.md")
+	if err != nil {
+		return err
+	}
+	a.file("etc/README.md", 0o644, readme)
+	a.file("etc/cluster.toml", 0o644, []byte(clusterFile()))
+	return addStates(a, folder)
+}
+
+// buildFlags returns the flags with which the go command builds the programs of a guest.
+func (l *lab) buildFlags(folder string) ([]string, error) {
+	flags := []string{"-trimpath", "-ldflags", "-s -w"}
+	if !l.counts {
+		return flags, nil
+	}
+	overlay, err := writeCountingOverlay(".", folder)
+	// Without the commit in the programs, the same code has the same counts.
+	return append(flags, "-buildvcs=false", "-overlay", overlay), err
+}
+
+// build builds a program of this module for the guest. The last of args is its package.
+func build(ctx context.Context, output string, args, flags []string) ([]byte, error) {
 	last := len(args) - 1
-	full := append(append([]string{}, args[:last]...), "-trimpath", "-ldflags", "-s -w", "-o",
-		output, args[last])
+	full := slices.Concat(args[:last], flags, []string{"-o", output, args[last]})
 	cmd := exec.CommandContext(ctx, "go", full...)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH=amd64")
 	if said, err := cmd.CombinedOutput(); err != nil {

@@ -14,7 +14,7 @@ import (
 const recordFile = "bench/instructions.txt"
 
 const recordHead = `# Instructions for a value on Linux's igb driver: see docs/performance.md.
-# "make instructions" fails if one of wirepaxos under load rises by over 10 %. UPDATE=1 records.
+# "make instructions" fails if one of wirepaxos rises by over 10 %. UPDATE=1 records.
 # SETUP-BYTESxIN_FLIGHT-KEY      all  leader
 `
 
@@ -57,8 +57,7 @@ func (r record) String() string {
 	return text
 }
 
-// compare fails if a count of wirepaxos is not recorded, or has risen by more than maxRise. The
-// rise of a lone value's count is only printed: its idle polls vary by more than that.
+// compare fails if a count of wirepaxos is not recorded, or has risen by more than maxRise.
 func (r record) compare(c counts, out io.Writer) error {
 	var risen []string
 	now := record{}.with(c)
@@ -70,9 +69,7 @@ func (r record) compare(c counts, out io.Writer) error {
 			if now[name][i] > r[name][i]*(1+maxRise) {
 				fmt.Fprintf(out, "%s takes %.0f instructions in %s, and %.0f are recorded\n", name,
 					now[name][i], part, r[name][i])
-				if !strings.Contains(name, "x1-") {
-					risen = append(risen, name)
-				}
+				risen = append(risen, name)
 			}
 		}
 	}
@@ -80,7 +77,7 @@ func (r record) compare(c counts, out io.Writer) error {
 		return fmt.Errorf("%w: over %.0f %% more instructions than in %s: %s: -profile shows where",
 			errFailed, 100*maxRise, recordFile, strings.Join(slices.Compact(risen), ", "))
 	}
-	fmt.Fprintf(out, "no count of wirepaxos under load is over %.0f %% above that in %s\n",
-		100*maxRise, recordFile)
+	fmt.Fprintf(out, "no count of wirepaxos is over %.0f %% above that in %s\n", 100*maxRise,
+		recordFile)
 	return nil
 }

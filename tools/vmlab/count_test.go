@@ -3,9 +3,12 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"io"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,7 +36,6 @@ func TestRiseOfACountFails(t *testing.T) {
 		{"udp-64x64-key", 1110, 400, true},
 		{"udp-64x64-key", 1000, 450, true},
 		{"udp-64x64-plain", 1, 1, true}, // it is not recorded
-		{"udp-64x1-key", 2000, 800, false},
 		{"etcd-64x64-key", 2000, 800, false},
 	} {
 		err := recorded.compare(counts{c.name: countOf(c.all, c.leader)}, io.Discard)
@@ -44,11 +46,7 @@ func TestRiseOfACountFails(t *testing.T) {
 }
 
 func TestEveryPointIsRecorded(t *testing.T) {
-	text, err := os.ReadFile("../../" + recordFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	recorded, err := parseRecord(string(text))
+	recorded, err := parseRecord(readText(t, "../../"+recordFile))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,6 +59,35 @@ func TestEveryPointIsRecorded(t *testing.T) {
 	if len(recorded) != len(steps) {
 		t.Errorf("%s has %d points, want %d", recordFile, len(recorded), len(steps))
 	}
+}
+
+// The counted loop has no backoff, and nothing else is changed.
+func TestOverlayRemovesTheBackoff(t *testing.T) {
+	overlay, err := writeCountingOverlay("../..", t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var list struct{ Replace map[string]string }
+	if err := json.Unmarshal([]byte(readText(t, overlay)), &list); err != nil {
+		t.Fatal(err)
+	}
+	original, _ := filepath.Abs("../../" + lingerFile)
+	before := strings.Split(readText(t, original), "\n")
+	added := slices.DeleteFunc(strings.Split(readText(t, list.Replace[original]), "\n"),
+		func(line string) bool { return slices.Contains(before, line) })
+	words := strings.Fields(strings.Join(added, " "))
+	if !slices.Equal(words, []string{"minBackoffNs", "=", "0"}) {
+		t.Errorf("the overlay has the lines %q", added)
+	}
+}
+
+func readText(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
 }
 
 func TestCountsAsText(t *testing.T) {

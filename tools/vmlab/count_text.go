@@ -20,8 +20,7 @@ var setupTitles = map[string]string{script.ZeroCopy: "zero-copy", script.Copy: "
 
 const countLimits = `A count is no time. System calls, interrupts and cache misses cost only their instructions, which
 favours UDP and TCP. The cipher weighs too much. This NIC has no UDP segmentation offload, which
-favours AF_XDP. A lone value's count and the share of etcd/raft's leader vary widely. See
-docs/performance.md.`
+favours AF_XDP. See docs/performance.md.`
 
 // write prints the profiles, if there are any, and the tables.
 func (c counts) write(out io.Writer) {

@@ -17,15 +17,15 @@ func TestWindowMustBeACount(t *testing.T) {
 	begin := reading{values: 500, at: 7 * ms, busy: 3 * ms, packets: 40}
 	end := reading{values: 1500, at: 107 * ms, now: begin.now.Add(100 * ms), busy: 103 * ms,
 		packets: 2040}
-	instructions, packets, err := perValue(begin, end, 0)
-	if instructions != 100_000 || packets != 2 || err != nil {
-		t.Errorf("%v instructions and %v packets: %v", instructions, packets, err)
+	c, err := perValue(begin, end, 0)
+	if c.instructions != 100_000 || c.packets != 2 || err != nil {
+		t.Errorf("%+v: %v", c, err)
 	}
-	if _, _, err := perValue(begin, end, 1); err == nil || !strings.Contains(err.Error(), "lost") {
+	if _, err := perValue(begin, end, 1); err == nil || !strings.Contains(err.Error(), "lost") {
 		t.Errorf("with a lost frame: %v", err)
 	}
 	end.busy -= 2 * ms
-	if _, _, err := perValue(begin, end, 0); err == nil || !strings.Contains(err.Error(), "idle") {
+	if _, err := perValue(begin, end, 0); err == nil || !strings.Contains(err.Error(), "idle") {
 		t.Errorf("with an idle CPU: %v", err)
 	}
 }
@@ -83,20 +83,41 @@ func TestTCPLosses(t *testing.T) {
 	}
 }
 
-// A window in which the CPU was idle is no count. It is repeated, but not for ever.
-func TestIdleWindowIsCountedAgain(t *testing.T) {
-	for _, idle := range []int{maxIdleWindows, maxIdleWindows + 1} {
+// The leader's clock is not rounded, although it has led for much longer than a window.
+func TestProgressHasTheExactTime(t *testing.T) {
+	const led = 7*time.Second + 123456*time.Microsecond
+	s := &control.Status{Learners: make([]control.LearnerStatus, 1),
+		Proposers: []control.ProposerStatus{{SinceS: led.Seconds()}}}
+	if _, at := progressOf(s); (at - led).Abs() > time.Nanosecond {
+		t.Errorf("it has led for %v, want %v", at, led)
+	}
+}
+
+// A disturbed window is repeated, but not for ever.
+func TestDisturbedWindowIsRepeated(t *testing.T) {
+	for _, disturbed := range []int{maxDisturbed, maxDisturbed + 1} {
 		counted := 0
-		lowest, _, err := lowestCount(2, func() (float64, float64, error) {
+		_, err := undisturbed(func() (cost, error) {
 			counted++
-			if counted <= idle {
-				return 0, 0, errIdle
+			if counted <= disturbed {
+				return perValue(reading{}, reading{values: 1}, 1)
 			}
-			return float64(counted), 0, nil
+			return cost{}, nil
 		})
-		fails := idle > maxIdleWindows
-		if (err != nil) != fails || (!fails && lowest != float64(idle+1)) {
-			t.Errorf("after %d idle windows: %v, %v", idle, lowest, err)
+		if (err != nil) != (disturbed > maxDisturbed) {
+			t.Errorf("after %d disturbed windows: %v", disturbed, err)
 		}
+	}
+}
+
+func TestCountIsTheMedianWindow(t *testing.T) {
+	windows := [countedWindows]cost{{44, 1}, {540, 2}, {20, 3}, {46, 4}, {45, 5}}
+	counted := 0
+	median, err := medianCount(func() (cost, error) {
+		counted++
+		return windows[counted-1], nil
+	})
+	if median != windows[4] || err != nil {
+		t.Errorf("%+v: %v", median, err)
 	}
 }

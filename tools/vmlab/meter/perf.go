@@ -18,7 +18,7 @@ import (
 const (
 	// samplePeriod is prime, so that it does not keep step with a timer.
 	samplePeriod = 19_997 * time.Nanosecond
-	ringBytes    = 4 << 20 // the ring holds a whole window, so it never wraps
+	ringBytes    = 16 << 20 // the ring holds a whole window, so it never wraps
 	tracefs      = "/sys/kernel/tracing"
 )
 
@@ -54,7 +54,7 @@ type event struct {
 
 // record returns the events of a window, in their order. With traced it includes tracepoints. It
 // leaves the closing to the meter's exit: that waits for RCU, which is slow under the load.
-func record(window time.Duration, traced bool) ([]event, error) {
+func record(traced bool, window func() error) ([]event, error) {
 	clock, err := openEvent(unix.PERF_TYPE_SOFTWARE, unix.PERF_COUNT_SW_CPU_CLOCK,
 		uint64(samplePeriod), -1)
 	if err != nil {
@@ -79,7 +79,9 @@ func record(window time.Duration, traced bool) ([]event, error) {
 	if err := unix.IoctlSetInt(clock, unix.PERF_EVENT_IOC_ENABLE, 0); err != nil {
 		return nil, err
 	}
-	time.Sleep(window)
+	if err := window(); err != nil {
+		return nil, err
+	}
 	if err := unix.IoctlSetInt(clock, unix.PERF_EVENT_IOC_DISABLE, 0); err != nil {
 		return nil, err
 	}

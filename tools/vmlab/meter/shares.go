@@ -2,27 +2,32 @@ package main
 
 import (
 	"bytes"
+	"fmt"
+	"time"
 
 	"wirepaxos/tools/vmlab/script"
 )
 
+// maxSampledCost is the factor by which sampling may raise the instructions for a value.
+const maxSampledCost = 1.3
+
 // divide splits the instructions for a value by the samples of two windows. The first gives the
 // shares of the programs and of the kernel. The second gives only the leader's part of the kernel,
 // since its tracepoints lengthen the kernel's work.
-func divide(total float64, hosts hosts, leader *host, profile bool) (c script.Count, err error) {
-	window := sampledWindow
+func (m *meter) divide(total float64, profile bool) (c script.Count, err error) {
+	window := 2 * m.window
 	if profile {
-		window *= 4
+		window *= 2
 	}
-	samples, err := record(window, false)
+	samples, err := undisturbed(func() ([]event, error) { return m.sample(window, total) })
 	if err != nil {
 		return c, err
 	}
-	traced, err := record(tracedWindow, true)
+	traced, err := record(true, func() error { return m.turns.run(m.window) })
 	if err != nil {
 		return c, err
 	}
-	pid := leader.process.Process.Pid
+	pid := m.leader.process.Process.Pid
 	each := total / float64(len(samples))
 	for _, e := range samples {
 		if e.kind == inKernel {
@@ -34,11 +39,34 @@ func divide(total float64, hosts hosts, leader *host, profile bool) (c script.Co
 			c.Leader.Program += each
 		}
 	}
-	c.Leader.Kernel = c.All.Kernel * kernelShare(traced, pid, leader.nic)
+	c.Leader.Kernel = c.All.Kernel * kernelShare(traced, pid, m.leader.nic)
 	if profile {
-		c.Functions, err = byFunction(samples, each, leader.process.Path)
+		c.Functions, err = byFunction(samples, each, m.leader.process.Path)
 	}
 	return c, err
+}
+
+// sample returns the samples of a window, unless it has work that the total leaves out.
+func (m *meter) sample(window time.Duration, total float64) ([]event, error) {
+	var begin, end reading
+	samples, err := record(false, func() (err error) {
+		begin, err = m.read()
+		if err == nil {
+			err = m.turns.run(window)
+		}
+		if err == nil {
+			end, err = m.read()
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	sampled, err := perValue(begin, end, 0)
+	if err == nil && sampled.instructions > maxSampledCost*total {
+		err = fmt.Errorf("%w: a value took %.0f instructions", errDisturbed, sampled.instructions)
+	}
+	return samples, err
 }
 
 // kernelShare returns a host's share of the samples in the kernel. On one CPU an interrupt runs in

@@ -157,8 +157,13 @@ func (w *wirepaxos) progress() (values uint64, at time.Duration, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	// The loop reads both between two cycles.
-	return s.Learners[0].Delivered, control.Span(s.Proposers[0].SinceS), nil
+	values, at = progressOf(&s)
+	return values, at, nil
+}
+
+// progressOf returns the progress in a leader's status. Its loop reads both between two cycles.
+func progressOf(s *control.Status) (values uint64, at time.Duration) {
+	return s.Learners[0].Delivered, time.Duration(s.Proposers[0].SinceS * float64(time.Second))
 }
 
 func (w *wirepaxos) losses() (lost uint64, err error) {
