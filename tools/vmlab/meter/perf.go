@@ -8,7 +8,6 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -16,11 +15,13 @@ import (
 // This file samples the CPU with perf_event_open(2).
 
 const (
-	// samplePeriod is prime, so that it does not keep step with a timer.
-	samplePeriod = 19_997 * time.Nanosecond
-	ringBytes    = 16 << 20 // the ring holds a whole window, so it never wraps
-	tracefs      = "/sys/kernel/tracing"
+	ringBytes = 16 << 20 // the ring holds a whole window, so it never wraps
+	tracefs   = "/sys/kernel/tracing"
 )
+
+// samplePeriodsNs are those of the clocks that take samples. A single clock can fall into step with
+// the round trips of a lone value, and then meets them at the same few points.
+var samplePeriodsNs = []uint64{47_011, 59_999, 83_003}
 
 // kind says what an event is.
 type kind uint8
@@ -55,8 +56,7 @@ type event struct {
 // record returns the events of a window, in their order. With traced it includes tracepoints. It
 // leaves the closing to the meter's exit: that waits for RCU, which is slow under the load.
 func record(traced bool, window func() error) ([]event, error) {
-	clock, err := openEvent(unix.PERF_TYPE_SOFTWARE, unix.PERF_COUNT_SW_CPU_CLOCK,
-		uint64(samplePeriod), -1)
+	clock, err := openClock(samplePeriodsNs[0], -1)
 	if err != nil {
 		return nil, err
 	}
@@ -64,6 +64,11 @@ func record(traced bool, window func() error) ([]event, error) {
 		unix.MAP_SHARED)
 	if err != nil {
 		return nil, fmt.Errorf("map the ring of perf: %w", err)
+	}
+	for _, period := range samplePeriodsNs[1:] {
+		if _, err := openClock(period, clock); err != nil {
+			return nil, err
+		}
 	}
 	kinds := map[uint16]kind{}
 	for i := 0; traced && i < len(tracepoints); i++ {
@@ -91,6 +96,10 @@ func record(traced bool, window func() error) ([]event, error) {
 		return nil, errors.New("the ring of perf is too small")
 	}
 	return parse(bytes.Clone(ring[os.Getpagesize():][:written]), kinds)
+}
+
+func openClock(periodNs uint64, leader int) (int, error) {
+	return openEvent(unix.PERF_TYPE_SOFTWARE, unix.PERF_COUNT_SW_CPU_CLOCK, periodNs, leader)
 }
 
 // openEvent opens an event on CPU 0. With a leader of -1 it is disabled. Otherwise it writes into
