@@ -63,7 +63,8 @@ func buildInitramfs(ctx context.Context, folder string, k *kit, s *script.Script
 		return "", err
 	}
 	for _, name := range slices.Sorted(maps.Keys(programs)) { // the same image each time
-		content, err := build(ctx, filepath.Join(folder, filepath.Base(name)), programs[name], flags)
+		output := filepath.Join(folder, filepath.Base(name))
+		content, err := build(ctx, output, programs[name], flags)
 		if err != nil {
 			return "", err
 		}

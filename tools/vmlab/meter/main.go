@@ -78,24 +78,21 @@ func measure(p script.Point, hosts hosts) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.losses(); err != nil { // a wrong set-up fails at once
-		return err
-	}
 	turns, err := takeTurns(hosts, leader) // no sooner: a start would hold up the first round trips
 	if err != nil {
 		return err
 	}
 	time.Sleep(warmUp)
 	m := &meter{system: s, hosts: hosts, leader: leader, turns: turns, window: windowOf(p)}
-	median, err := medianCount(m.count)
+	usual, err := usualCost(m.count)
 	if err != nil {
 		return err
 	}
-	result, err := m.divide(median.instructions, p.Profile)
+	result, err := m.divide(usual.instructions, p.Profile)
 	if err != nil {
 		return err
 	}
-	result.Packets = median.packets
+	result.Packets = usual.packets
 	text, err := json.Marshal(result)
 	if err != nil {
 		return err

@@ -3,11 +3,13 @@
 package main
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
 	"wirepaxos/tools/vmlab/script"
 )
@@ -44,6 +46,18 @@ func TestSetupIsTheOneNamed(t *testing.T) {
 			if w.checkSetup(s, false) == nil {
 				t.Errorf("%s is taken without its key", named)
 			}
+		}
+	}
+}
+
+func TestFollowerMustAnswerSmallValues(t *testing.T) {
+	all := hosts{{}, {}, {}, {}}
+	w := &wirepaxos{point: script.Point{Setup: script.UDP, Size: 64}, hosts: all, leader: all[1]}
+	for learner := paxos.NodeID(1); learner <= replicas; learner++ {
+		s := &control.Status{Ports: make([]control.PortStatus, 1),
+			Clients: []control.ClientStatus{{Learner: learner}}}
+		if err := w.checkSetup(s, false); errors.Is(err, errFar) != (learner == 2) {
+			t.Errorf("node 2 leads, and node %d answers: %v", learner, err)
 		}
 	}
 }
@@ -110,14 +124,14 @@ func TestDisturbedWindowIsRepeated(t *testing.T) {
 	}
 }
 
-func TestCountIsTheMedianWindow(t *testing.T) {
-	windows := [countedWindows]cost{{44, 1}, {540, 2}, {20, 3}, {46, 4}, {45, 5}}
+func TestCountLeavesOutUnusualWindows(t *testing.T) {
+	windows := [countedWindows]cost{{80, 1}, {540, 2}, {20, 3}, {65, 4}, {45, 5}}
 	counted := 0
-	median, err := medianCount(func() (cost, error) {
+	usual, err := usualCost(func() (cost, error) {
 		counted++
 		return windows[counted-1], nil
 	})
-	if median != windows[4] || err != nil {
-		t.Errorf("%+v: %v", median, err)
+	if usual != windows[4] || err != nil {
+		t.Errorf("%+v: %v", usual, err)
 	}
 }

@@ -14,8 +14,6 @@ import (
 )
 
 const (
-	// countedWindows is the number of windows of which the median is kept. That leaves out rare
-	// work, such as a garbage collection.
 	countedWindows = 5
 	// maxDisturbed is how many windows of a count may be repeated.
 	maxDisturbed = 3
@@ -43,8 +41,9 @@ type meter struct {
 // cost is what all hosts spend on a value.
 type cost struct{ instructions, packets float64 }
 
-// medianCount counts countedWindows valid windows, and returns their median.
-func medianCount(count func() (cost, error)) (cost, error) {
+// usualCost counts countedWindows valid windows, and returns the second lowest. That leaves out
+// occasional work, such as a garbage collection, and a window that a burst has favoured.
+func usualCost(count func() (cost, error)) (cost, error) {
 	var costs []cost
 	for range countedWindows {
 		c, err := undisturbed(count)
@@ -54,8 +53,10 @@ func medianCount(count func() (cost, error)) (cost, error) {
 		fmt.Printf("a window has %.0f instructions for a value\n", c.instructions)
 		costs = append(costs, c)
 	}
-	slices.SortFunc(costs, func(a, b cost) int { return cmp.Compare(a.instructions, b.instructions) })
-	return costs[len(costs)/2], nil
+	slices.SortFunc(costs, func(a, b cost) int {
+		return cmp.Compare(a.instructions, b.instructions)
+	})
+	return costs[1], nil
 }
 
 // undisturbed repeats a window that ends with errDisturbed, up to maxDisturbed times.

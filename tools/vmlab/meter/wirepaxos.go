@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
 	"wirepaxos/tools/vmlab/script"
 )
@@ -18,6 +20,7 @@ import (
 const farRTT = time.Millisecond
 
 // errFar is an artefact of the shared CPU: another process has delayed the first answer of a link.
+// The link then takes its path for a far one, or the client passes over the followers.
 var errFar = errors.New("it has measured a long round trip")
 
 const (
@@ -152,6 +155,10 @@ func (w *wirepaxos) findLeader() error {
 	return nil
 }
 
+func (w *wirepaxos) leaderID() paxos.NodeID {
+	return paxos.NodeID(slices.Index(w.hosts, w.leader) + 1)
+}
+
 func (w *wirepaxos) progress() (values uint64, at time.Duration, err error) {
 	s, err := statusOf(w.leader)
 	if err != nil {
@@ -189,10 +196,16 @@ func (w *wirepaxos) checkSetup(s *control.Status, isLeader bool) error {
 	for _, peer := range s.Peers {
 		getsValues := isLeader && peer.Node <= replicas
 		if len(s.Proposers) == 0 { // the client
-			getsValues = w.hosts[peer.Node-1] == w.leader
+			getsValues = peer.Node == w.leaderID()
 		}
 		if getsValues && time.Duration(peer.MinRTTNs) >= farRTT {
 			return fmt.Errorf("%w to node %d", errFar, peer.Node)
+		}
+	}
+	// Large values may make a follower slow, so that the client rightly returns to the leader.
+	for _, c := range s.Clients {
+		if w.point.Size <= 64 && c.Learner == w.leaderID() {
+			return fmt.Errorf("%w, and the leader answers it in place of a follower", errFar)
 		}
 	}
 	switch {
