@@ -26,9 +26,12 @@ var countingLab = &lab{name: igbLab.name, flavour: igbLab.flavour, newQEMU: true
 
 // countingShape has that CPU. Each byte of `rep movsb` would count as an
 // instruction, so the CPU does not claim that it is fast (erms, fsrm). Idle time is skipped.
-// Random numbers and the date are fixed, so that runs repeat.
+//
+// Random numbers and the date are fixed, so that runs repeat. For that QEMU also records the run,
+// although nobody replays it: its main loop and the CPU's thread then exclude each other.
 var countingShape = shape{kernel: "nokaslr", qemu: "-smp 1 -m 2048 -accel tcg " +
-	"-cpu max,-erms,-fsrm -icount shift=0,sleep=off -seed 1 -rtc clock=vm,base=2026-01-01"}
+	"-cpu max,-erms,-fsrm -icount shift=0,sleep=off,rr=record,rrfile=/dev/null " +
+	"-seed 1 -rtc clock=vm,base=2026-01-01"}
 
 // countedSetups are the columns of the table. Busy polling is not among them: it needs a loop that
 // never sleeps, and the same system call runs the driver whether or not a packet waits.
