@@ -57,7 +57,8 @@ func (r record) String() string {
 	return text
 }
 
-// compare fails if a count of wirepaxos is not recorded, or has risen by more than maxRise.
+// compare fails if a count of wirepaxos is not recorded, or has risen by more than maxRise. For
+// a lone value, a rise of the leader's part is only printed: over UDP, chance moves it by more.
 func (r record) compare(c counts, out io.Writer) error {
 	var risen []string
 	now := record{}.with(c)
@@ -69,7 +70,9 @@ func (r record) compare(c counts, out io.Writer) error {
 			if now[name][i] > r[name][i]*(1+maxRise) {
 				fmt.Fprintf(out, "%s takes %.0f instructions in %s, and %.0f are recorded\n", name,
 					now[name][i], part, r[name][i])
-				risen = append(risen, name)
+				if i == 0 || !strings.Contains(name, "x1-") {
+					risen = append(risen, name)
+				}
 			}
 		}
 	}

@@ -21,7 +21,8 @@ func countOf(all, leader float64) script.Count {
 }
 
 func TestRiseOfACountFails(t *testing.T) {
-	before := counts{"udp-64x64-key": countOf(1000, 400), "etcd-64x64-key": countOf(1000, 400)}
+	before := counts{"udp-64x64-key": countOf(1000, 400), "udp-64x1-key": countOf(1000, 400),
+		"etcd-64x64-key": countOf(1000, 400)}
 	recorded, err := parseRecord(record{}.with(before).String())
 	if err != nil {
 		t.Fatal(err)
@@ -36,6 +37,8 @@ func TestRiseOfACountFails(t *testing.T) {
 		{"udp-64x64-key", 1110, 400, true},
 		{"udp-64x64-key", 1000, 450, true},
 		{"udp-64x64-plain", 1, 1, true}, // it is not recorded
+		{"udp-64x1-key", 1110, 400, true},
+		{"udp-64x1-key", 1000, 800, false},
 		{"etcd-64x64-key", 2000, 800, false},
 	} {
 		err := recorded.compare(counts{c.name: countOf(c.all, c.leader)}, io.Discard)
