@@ -293,9 +293,10 @@ func TestDemoOpenLoop(t *testing.T) {
 		}
 		total += count
 	}
-	if last := lines[len(lines)-1]; lines[0] != "percentile,value_us,count" || total != r.Values ||
+	due := r.Values + r.Behind + r.Unanswered // the histogram has each, with its age at the end
+	if last := lines[len(lines)-1]; lines[0] != "percentile,value_us,count" || total != due ||
 		!strings.HasPrefix(last, "100.000000,") {
-		t.Errorf("%q … %q, %d values of %d", lines[0], last, total, r.Values)
+		t.Errorf("%q … %q, %d values of %d", lines[0], last, total, due)
 	}
 }
 
