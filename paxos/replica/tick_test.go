@@ -175,9 +175,12 @@ func TestStuckMachine(t *testing.T) {
 	for cost, firstMinute := range map[time.Duration]int{0: 400, time.Millisecond: 2200} {
 		rig := newTickerRig(dueTimers{left: math.MaxInt, cost: cost})
 		first := len(rig.run(time.Minute))
+		if first > firstMinute { // an hour of such a flood would take minutes
+			t.Fatalf("calls of %v: %d ticks in the first minute", cost, first)
+		}
 		hour := first + len(rig.run(59*time.Minute))
-		if first > firstMinute || hour > 3600 {
-			t.Errorf("calls of %v: %d ticks in the first minute, %d in an hour", cost, first, hour)
+		if hour > 3600 {
+			t.Errorf("calls of %v: %d ticks in an hour", cost, hour)
 		}
 		for range 10 {
 			rig.apply([]byte{kindCommand})
