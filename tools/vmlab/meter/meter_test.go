@@ -27,7 +27,8 @@ func TestWindowMustBeACount(t *testing.T) {
 		t.Errorf("with a lost frame: %v", err)
 	}
 	end.busy -= 2 * ms
-	if _, err := perValue(begin, end, 0); err == nil || !strings.Contains(err.Error(), "idle") {
+	_, err = perValue(begin, end, 0)
+	if !errors.Is(err, errDisturbed) || !strings.Contains(err.Error(), "idle") {
 		t.Errorf("with an idle CPU: %v", err)
 	}
 }
@@ -111,15 +112,16 @@ func TestProgressHasTheExactTime(t *testing.T) {
 func TestDisturbedWindowIsRepeated(t *testing.T) {
 	for _, disturbed := range []int{maxDisturbed, maxDisturbed + 1} {
 		counted := 0
-		_, err := undisturbed(func() (cost, error) {
+		c, err := undisturbed(func() (cost, error) {
 			counted++
 			if counted <= disturbed {
 				return perValue(reading{}, reading{values: 1}, 1)
 			}
-			return cost{}, nil
+			return cost{instructions: float64(counted)}, nil
 		})
-		if (err != nil) != (disturbed > maxDisturbed) {
-			t.Errorf("after %d disturbed windows: %v", disturbed, err)
+		fails := disturbed > maxDisturbed
+		if (err != nil) != fails || (!fails && c.instructions != float64(disturbed+1)) {
+			t.Errorf("after %d disturbed windows: %+v, %v", disturbed, c, err)
 		}
 	}
 }
