@@ -20,6 +20,10 @@ func FuzzScript(f *testing.F) {
 			f.Add(strings.TrimSpace(text))
 		}
 	}
+	// Results that would have no end, or no end in time, if each table were shown in full.
+	f.Add("return _G")
+	f.Add("local t = {} t[t] = t return t")
+	f.Add("local t = {} for i = 1, 100 do t = {t, t} end return t")
 	env := NewEnvironment()
 	run := &Run{env: env, Level: feature.Highest}
 	f.Fuzz(func(t *testing.T, text string) {

@@ -25,7 +25,7 @@ func doSteps(env *Environment, run *Run, text string, steps int) string {
 	var shown []string
 	failed := run.Do(f, steps, func(results []Value) {
 		for _, v := range results {
-			shown = append(shown, show(v))
+			shown = append(shown, show(run, v))
 		}
 	})
 	if failed != nil {
@@ -34,7 +34,10 @@ func doSteps(env *Environment, run *Run, text string, steps int) string {
 	return strings.Join(shown, " ")
 }
 
-func show(v Value) string {
+// show returns a value as a text. It spends the script's steps, as the store does for a reply,
+// since a table may contain itself.
+func show(run *Run, v Value) string {
+	run.Spend(1)
 	t, ok := v.(*Table)
 	if !ok {
 		switch s, ok := ToString(v); {
@@ -47,7 +50,7 @@ func show(v Value) string {
 	}
 	var pairs []string
 	for k, v := range t.All() {
-		pairs = append(pairs, show(k)+"="+show(v))
+		pairs = append(pairs, show(run, k)+"="+show(run, v))
 	}
 	return "{" + strings.Join(pairs, " ") + "}"
 }

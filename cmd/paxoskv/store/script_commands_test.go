@@ -200,6 +200,15 @@ func TestRepliesPayForEmptiedTables(t *testing.T) {
 	}
 }
 
+// The reply for a table that contains itself ends at a fixed depth.
+func TestReplyOfTableThatContainsItself(t *testing.T) {
+	got := newClient(t).eval("local t = {} t[1] = t return t", "0")
+	depth := strings.Count(got, "*1 ")
+	if depth != 1000 || !strings.HasSuffix(got, "-ERR reached lua stack limit") {
+		t.Errorf("%d arrays, and the reply ends with %q", depth, got[max(0, len(got)-80):])
+	}
+}
+
 // Each function of the table "redis" pays for what it allocates. Package lua tests its own.
 func TestRedisFunctionsPayForTheirMemory(t *testing.T) {
 	const script = `local f, s = redis['%s'], ('%s'):rep(32768)
