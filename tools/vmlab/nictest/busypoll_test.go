@@ -30,14 +30,20 @@ func TestBusyPoll(t *testing.T) {
 	} {
 		t.Run(mode, func(t *testing.T) {
 			a, b := openPolling(t, na, nb, mode)
-			play(t, a, 2000, func() { reflect(b) })
-			for _, p := range []*afxdp.Port{a, b} {
-				i := p.Info()
-				saysWhy := strings.Contains(i.Note, "another NAPI instance")
-				if i.BusyPoll != want || saysWhy != (want != "prefer") {
-					t.Errorf("%s: want %q: %+v", i.Interface, want, i)
+			check := func(when string) {
+				for _, p := range []*afxdp.Port{a, b} {
+					i := p.Info()
+					saysWhy := strings.Contains(i.Note, "another NAPI instance")
+					if i.BusyPoll != want || saysWhy != (want != "prefer") {
+						t.Errorf("%s, %s: want %q: %+v", i.Interface, when, want, i)
+					}
 				}
 			}
+			check("before the first packet")
+			exchange(t, a, b)
+			drain(a, b)
+			play(t, a, 2000, func() { reflect(b) })
+			check("after the last packet")
 		})
 	}
 }
