@@ -13,7 +13,7 @@ type Level struct {
 // LibraryLevel is the highest feature level of this library. A change in how learners apply an
 // entry, or a format on disk that the last release cannot read, takes the next number. It has
 // effect only once Learner.Level has reached it.
-const LibraryLevel = 8
+const LibraryLevel = 9
 
 // LevelRoster is the library level from which the log may hold a Roster.
 const LevelRoster = 2
@@ -38,6 +38,10 @@ const LevelLongTicks = 7
 // LevelPartsExpire is the library level from which replicas drop the parts of an unfinished command
 // by the replicated clock.
 const LevelPartsExpire = 8
+
+// LevelBadDisks is the library level from which nodes use the files and messages that guard against
+// a restored, damaged or moved disk.
+const LevelBadDisks = 9
 
 // AnyLevel, as a component of a Level, means that every feature level is supported. It is for a
 // learner that has no application or only forwards values.
