@@ -8,7 +8,7 @@ SOAK     ?= 10m
 PREFIX   ?= /usr/local
 IMAGE    ?= localhost/wirepaxos:devel
 
-# The commit of the last release, whose exported API must keep working.
+# The commit of the last release, whose documented API must keep working.
 RELEASE = $(lastword $(shell grep -Eo '[0-9a-f]{40}' internal/releasetest/releasetest.go))
 
 # With these settings a target reuses the packages that another has compiled.
@@ -107,7 +107,7 @@ lint: ## run this project's own rules, go vet and staticcheck in all modules, an
 	@$(SHARED) $(GO) run ./tools/testrun $@
 
 .PHONY: api
-api: ## check that the exported API of the last release still works
+api: ## check that the documented API of the last release still works
 	$(SHARED) $(GO) -C tools/apidiff run . ../.. $(RELEASE)
 
 .PHONY: newest-go

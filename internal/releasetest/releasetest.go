@@ -26,6 +26,7 @@ var releases = []release{
 	{"0.7.0", "9d05dc21a8f667dc7d4bead004ff907cc867dd30"},
 	{"0.8.0", "8e898bd44b1b7d3d020b9403199addc26a255a82"},
 	{"0.9.0", "865f00cccf50fa0609e6c453b6f91d45fff59dca"},
+	{"0.10.0", "f3575cd1d2a5f309647aafa2ebfd55e1daf58613"},
 }
 
 // Last returns the version of the last release.

@@ -1,16 +1,18 @@
-// Command apidiff fails if the module's exported API is incompatible with that of an earlier
-// commit. It skips the check in a clone without that commit.
+// Command apidiff fails if a name of documented.txt is incompatible with that of an earlier commit.
+// It skips the check in a clone without that commit.
 //
 //	apidiff ROOT COMMIT
 package main
 
 import (
+	_ "embed"
 	"errors"
 	"fmt"
 	"go/types"
 	"log"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,12 +20,11 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// mayChange lists the constants whose value is no promise: texts for people, and numbers that grow
-// with each release.
-var mayChange = []string{
-	"./bench.PeerAimsNote", "./dataplane/nic.InterfaceFields", "./paxos/control.LostText",
-	"./cmd/paxoskv/store.Level", "./paxos.LibraryLevel", "./paxos.NumEvents",
-}
+//go:embed documented.txt
+var documented string
+
+// mayChange lists the constants whose value is no promise, since it grows with each release.
+var mayChange = []string{"wirepaxos/paxos LibraryLevel", "wirepaxos/paxos NumEvents"}
 
 func main() {
 	log.SetFlags(0)
@@ -55,64 +56,83 @@ func run(root, commit string) error {
 			return fmt.Errorf("%s: %w: %s", c, err, out)
 		}
 	}
-	return compare(dir, root)
+	return compare(dir, root, strings.Split(documented, "\n"))
 }
 
-// compare returns an error with a line for each incompatible change between two modules.
-func compare(oldDir, newDir string) error {
-	before, err := load(oldDir)
+// compare returns an error with a line for each incompatible change of a promised name between two
+// modules. promised has the lines of documented.txt.
+func compare(oldDir, newDir string, promised []string) error {
+	before, err := load(oldDir, promised)
 	if err != nil {
 		return err
 	}
-	after, err := load(newDir)
+	after, err := load(newDir, promised)
 	if err != nil {
 		return err
 	}
-	for _, old := range before.Packages {
-		for _, now := range after.Packages {
-			if old.Path() == now.Path() {
-				undoMoves(old, now)
-			}
+	for _, path := range promised {
+		if before[path] == nil {
+			continue
 		}
-	}
-	for _, c := range apidiff.ModuleChanges(before, after).Changes {
-		name, _, _ := strings.Cut(c.Message, ": value changed ")
-		if !c.Compatible && !slices.Contains(mayChange, name) {
-			err = errors.Join(err, errors.New(c.Message))
+		if after[path] == nil {
+			err = errors.Join(err, fmt.Errorf("%s: removed", path))
+			continue
+		}
+		for _, c := range apidiff.Changes(before[path], after[path]).Changes {
+			name, change := describe(c)
+			name = path + " " + name
+			grew := slices.Contains(mayChange, name) && strings.HasPrefix(change, "value changed")
+			if !c.Compatible && !grew && slices.Contains(promised, name) {
+				err = errors.Join(err, fmt.Errorf("%s: %s", path, c.Message))
+			}
 		}
 	}
 	return err
 }
 
-// load type-checks the packages of a module that other modules can import.
-func load(dir string) (*apidiff.Module, error) {
+// decoration matches the parts of apidiff's names that documented.txt omits: packages, pointer
+// receivers, type parameters and method sets.
+var decoration = regexp.MustCompile(`(wirepaxos|\./)[\w/]*\.|[(*)]|\[.*\]|, .*`)
+
+// describe returns the name that a change concerns, as documented.txt writes it, and the change.
+func describe(c apidiff.Change) (name, change string) {
+	name, change, _ = strings.Cut(c.Message, ": ")
+	name = decoration.ReplaceAllString(name, "")
+	if strings.HasPrefix(change, "added") { // a new method breaks its interface
+		name, _, _ = strings.Cut(name, ".")
+	}
+	return name, change
+}
+
+// load type-checks a module, and returns its promised packages by import path.
+func load(dir string, promised []string) (map[string]*types.Package, error) {
 	all, err := packages.Load(&packages.Config{Dir: dir, Env: append(os.Environ(), "CGO_ENABLED=0"),
 		BuildFlags: []string{"-trimpath", "-buildvcs=false"}, // shares the cache of `make build`
 		Mode:       packages.NeedName | packages.NeedTypes | packages.NeedImports}, "./...")
-	m := &apidiff.Module{Path: "wirepaxos"}
+	byPath := map[string]*types.Package{}
 	for _, p := range all {
 		if len(p.Errors) > 0 {
 			return nil, p.Errors[0]
 		}
-		isEmpty := p.Types.Scope().Len() == 0 // a folder with only tests
-		if !isEmpty && p.Name != "main" && !strings.Contains(p.PkgPath+"/", "/internal/") {
-			m.Packages = append(m.Packages, p.Types)
+		if slices.Contains(promised, p.PkgPath) {
+			adoptAliased(p.Types, promised)
+			byPath[p.PkgPath] = p.Types
 		}
 	}
-	return m, err
+	return byPath, err
 }
 
-// undoMoves gives each type that has moved behind an alias its old package and name. apidiff then
-// compares its fields and methods; otherwise it would take it for another type.
-func undoMoves(old, now *types.Package) {
-	for _, name := range old.Scope().Names() {
-		was, _ := old.Scope().Lookup(name).(*types.TypeName)
-		is, _ := now.Scope().Lookup(name).(*types.TypeName)
-		if was == nil || is == nil || was.IsAlias() || !is.IsAlias() {
+// adoptAliased gives each internal type the package and name of its promised alias. apidiff then
+// compares its fields and methods, wherever it is declared.
+func adoptAliased(p *types.Package, promised []string) {
+	for _, name := range p.Scope().Names() {
+		alias, _ := p.Scope().Lookup(name).(*types.TypeName)
+		if alias == nil || !alias.IsAlias() || !slices.Contains(promised, p.Path()+" "+name) {
 			continue
 		}
-		if moved, ok := types.Unalias(is.Type()).(*types.Named); ok {
-			*moved.Obj() = *types.NewTypeName(is.Pos(), now, name, moved.Origin())
+		target, ok := types.Unalias(alias.Type()).(*types.Named)
+		if ok && strings.Contains(target.String(), "/internal/") {
+			*target.Obj() = *types.NewTypeName(alias.Pos(), p, name, target.Origin())
 		}
 	}
 }

@@ -22,16 +22,39 @@ func module(t *testing.T, a, internal string) string {
 	return dir
 }
 
+var promised = []string{"wirepaxos/a", "wirepaxos/b", "wirepaxos/a T", "wirepaxos/a T.X",
+	"wirepaxos/a T.M", "wirepaxos/a I", "wirepaxos/b F"}
+
+const alias = `import "wirepaxos/internal/w"; type T = w.U`
+
 func TestMovedTypes(t *testing.T) {
-	old := module(t, "type T struct{ X int }; func (T) M() {}", "func Gone() {}")
+	declared := module(t, "type T struct{ X int }; func (*T) M() {}", "func Gone() {}")
+	aliased := module(t, alias, "type U struct{ X int }; func (*U) M() {}")
 	for moved, want := range map[string]string{
-		"type U struct{ X, Y int }; func (U) M() {}": "<nil>",
-		"type U struct{ Y int }; func (U) M() {}":    "T.X: removed",
-		"type U struct{ X int }":                     "T.M: removed",
+		"type U struct{ X, Y int }; func (*U) M() {}": "<nil>",
+		"type U struct{ Y int }; func (*U) M() {}":    "T.X: removed",
+		"type U struct{ X int }":                      "M: removed",
 	} {
-		err := compare(old, module(t, `import "wirepaxos/internal/w"; type T = w.U`, moved))
+		for _, old := range []string{declared, aliased} {
+			err := compare(old, module(t, alias, moved), promised)
+			if !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%s: %v, want %s", moved, err, want)
+			}
+		}
+	}
+}
+
+func TestOnlyPromisedNamesCount(t *testing.T) {
+	old := module(t, "type T struct{ X, Free int }; type I interface{}; func Free() {}", "")
+	for now, want := range map[string]string{
+		"type T struct{ X int }; type I interface{}":      "<nil>",
+		"type T struct{ X bool }; type I interface{}":     "T.X: changed",
+		"type T struct{ X int }; type I interface{ N() }": "I.N: added",
+		"type T struct{ X int }":                          "I: removed",
+	} {
+		err := compare(old, module(t, now, ""), promised)
 		if !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("%s: %v, want %s", moved, err, want)
+			t.Errorf("%s: %v, want %s", now, err, want)
 		}
 	}
 }
