@@ -43,11 +43,22 @@ func (c *Client) onBusy(m *paxos.Message) {
 		}
 	case paxos.ReasonNoLeader:
 		c.retries.resendBy(c.now + c.cfg.Retry/8)
+		if c.hasWaitedForElection() {
+			c.tryOthers()
+		}
 	case paxos.ReasonWindowFull:
 		// By then the values that the queue took are answered.
 		c.retries.resendBy(c.now + c.retryAfter()/2)
 		c.window.refused()
 	}
+}
+
+// hasWaitedForElection reports whether the nodes in use have had the time of an election to answer.
+// A proposer that still knows no leader may be cut off from one. Its refusals come too often for a
+// retry to expire.
+func (c *Client) hasWaitedForElection() bool {
+	since := max(c.retries.noReplySince, c.retries.nextSwitch)
+	return c.now-since >= 2*max(c.cfg.LeaderTimeout, c.baseRetry())
 }
 
 // onLeader switches to the leader that the learner in use names, and resends everything unanswered:

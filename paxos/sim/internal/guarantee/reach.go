@@ -101,28 +101,12 @@ func (m *Model) Owed() (majority bool, each []*Process) {
 		if !hasQuorum(group, m.voters) || !hasQuorum(group, m.former) || !m.isConnected(group) {
 			continue
 		}
-		if set == all && isWhole && !m.isHalfHeard(group) {
+		if set == all && isWhole {
 			return true, group
 		}
 		return true, nil
 	}
 	return false, nil
-}
-
-// isHalfHeard reports whether a voter may listen to a process of a member that is missing from a
-// group, while another voter does not. That process may keep the first one's clients.
-func (m *Model) isHalfHeard(group []*Process) bool {
-	return slices.ContainsFunc(m.processes, func(r *Process) bool {
-		isHeard, isMissed := false, false
-		for _, p := range group {
-			if p.Member == r.Member {
-				return false
-			}
-			isHeard = isHeard || m.mayHear(p, r)
-			isMissed = isMissed || !areTogether(p, r)
-		}
-		return isHeard && isMissed && !r.isNoticed()
-	})
 }
 
 func hasQuorum(group []*Process, voters []Voter) bool {
