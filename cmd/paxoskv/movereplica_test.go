@@ -14,6 +14,8 @@ import (
 
 const switchOver = "switch the clients over"
 
+var quickHeartbeats = []string{"--repl-ping-replica-period", "1"}
+
 // startReplica starts a Redis that replicates the server at an address, and waits until it does.
 func startReplica(t *testing.T, primary string, flags ...string) *redistest.Server {
 	t.Helper()
@@ -46,7 +48,7 @@ func TestImportFromReplica(t *testing.T) {
 	tier.System(t)
 	t.Parallel()
 	address, _ := startAlone(t)
-	primary, store := redistest.Start(t), redistest.Dial(t, address)
+	primary, store := redistest.Start(t, quickHeartbeats...), redistest.Dial(t, address)
 	primary.Must("SET orders 100")
 	replica := startReplica(t, primary.Address)
 	from := "redis://" + replica.Address
@@ -62,7 +64,8 @@ func TestImportFromReplica(t *testing.T) {
 	m = importing(t, from, address, "--flush")
 	m.awaitInStep()
 	primary.Must("CONFIG SET requirepass new") // the replica's link stays
-	m.endsWithoutSwitch(false, "may have lost its master")
+	m.signal(os.Interrupt)
+	m.succeeds(switchOver)
 
 	m = importing(t, from, address, "--flush")
 	m.awaitInStep()
@@ -154,4 +157,39 @@ func TestImportFromLaggingReplica(t *testing.T) {
 	m = hang()
 	defer gate.Unlock()
 	m.endsWithoutSwitch(false, "behind its master", "perhaps not the last writes")
+}
+
+// A paused master answers nothing. Its heartbeats show whether the store has its last write.
+func TestImportFromReplicaOfPausedMaster(t *testing.T) {
+	tier.System(t)
+	t.Parallel()
+	for _, link := range []string{"works", "recovers", "hangs"} {
+		t.Run("the link "+link, func(t *testing.T) {
+			t.Parallel()
+			address, _ := startAlone(t)
+			primary := redistest.Start(t, append(quickHeartbeats, "--repl-timeout", "3600")...)
+			var gate sync.Mutex
+			replica := startReplica(t, hanging(t, primary.Address, &gate), "--repl-timeout", "3600")
+			m := importing(t, "redis://"+replica.Address, address)
+			m.awaitInStep()
+			if link != "works" {
+				gate.Lock()
+			}
+			primary.Must("SET last write", "CLIENT PAUSE 3600000")
+			if link == "hangs" {
+				defer gate.Unlock()
+				m.endsWithoutSwitch(false, "does not answer", "check that the store has the last")
+				return
+			}
+			m.signal(os.Interrupt)
+			if link == "recovers" {
+				m.Prints("taking the last writes")
+				gate.Unlock()
+			}
+			m.succeeds(switchOver)
+			if got := redistest.Dial(t, address).Must("GET last"); got != "write" {
+				t.Errorf("the store has %v", got)
+			}
+		})
+	}
 }

@@ -26,6 +26,7 @@ type follower struct {
 	atStart    replication // of the source
 	doubt      error       // why the source's master cannot be asked; see primary.go
 	forewarned bool        // doubt has been set from the start
+	caughtUp   bool        // the store has that master's writes all the same; see heartbeat.go
 }
 
 // step is a batch of complete commands and transactions.
@@ -227,18 +228,13 @@ func (f *follower) follow(ctx context.Context) (lost, err error) {
 	for ending := false; !ending || f.applied < w.goal; {
 		select {
 		case s := <-f.steps:
-			if err := f.replay(s.commands); err != nil {
-				return nil, err
+			lost, err = f.apply(s)
+			if lost != nil || err != nil {
+				return lost, err
 			}
-			if err := f.flush(); err != nil || s.err != nil {
-				return f.explain(f.source.lost(s.err)), err
-			}
-			f.applied = s.offset
 			w.advanced = time.Now()
 		case <-ticks.C:
-			// Some sources start streaming only after the first ACK. Errors surface on the read
-			// side.
-			_ = f.source.send("REPLCONF", "ACK", strconv.FormatInt(f.applied, 10))
+			f.acknowledge()
 			wanted := ctx.Err() != nil || f.Once // check first, or the offset could be stale
 			switch source, err := f.ownReplication(); {
 			case err != nil:
@@ -259,7 +255,28 @@ func (f *follower) follow(ctx context.Context) (lost, err error) {
 			}
 		}
 	}
+	if f.doubt != nil && !f.forewarned {
+		return f.awaitHeartbeat()
+	}
 	return nil, nil
+}
+
+// apply writes a step to the store. lost is set if the source disconnected after it.
+func (f *follower) apply(s step) (lost, err error) {
+	if err := f.replay(s.commands); err != nil {
+		return nil, err
+	}
+	if err := f.flush(); err != nil || s.err != nil {
+		return f.explain(f.source.lost(s.err)), err
+	}
+	f.applied = s.offset
+	return nil, nil
+}
+
+// acknowledge tells the source how far the store is. Some sources start streaming only after the
+// first ACK. Errors surface on the read side.
+func (f *follower) acknowledge() {
+	_ = f.source.send("REPLCONF", "ACK", strconv.FormatInt(f.applied, 10))
 }
 
 // watch tracks the replication lag.

@@ -26,12 +26,12 @@ func (f *follower) lastCheck(summary string) error {
 		return err
 	}
 	switch {
-	case source.primary == "" || f.doubt == nil:
+	case source.primary == "" || f.doubt == nil || f.caughtUp:
 		f.printf("done: %s; switch the clients over now", summary)
 	case source.linkDown || !f.forewarned:
 		return errWhole{fmt.Errorf("the replica %s may have lost its master, which cannot be "+
-			"asked (%w); %s, but perhaps not the master's last writes: %s; %s", name,
-			f.doubt, summary, checkLastWrite, importAgain)}
+			"asked (%w); %s, but perhaps not the master's last writes: %s. If it has, the "+
+			"import is complete; %s", name, f.doubt, summary, checkLastWrite, importAgain)}
 	default:
 		f.printf("done: %s; that is all that the replica %s has, but its master cannot be asked "+
 			"(%v): %s", summary, name, f.doubt, checkLastWrite)
