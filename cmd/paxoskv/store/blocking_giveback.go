@@ -32,6 +32,7 @@ func (c *call) cancel(tickets []Watch) {
 	slices.SortFunc(gone, func(a, b *waiter) int { return cmp.Compare(b.order, a.order) })
 	out, database := c.out, c.database
 	c.limit, c.mayGrow = unlimited, true // maxParked bounds the work
+	c.givingBack = true
 	for _, w := range gone {
 		if len(w.taken) > 0 {
 			c.database, c.out = w.database, Replies{}
@@ -48,6 +49,10 @@ func (c *call) giveBack(w *waiter) {
 	command, key := Lookup(w.args[0]), w.keys[0]
 	kind, _ := command.Awaited(w.args)
 	had := c.slot(key).exists()
+	hasExpired := !had && c.databases[c.database].keys.get(borrow(key)).exists()
+	if hasExpired && c.level >= feature.FinalDeletes {
+		return
+	}
 	if had && c.slot(key).kind() != kind ||
 		!had && w.ends.deadline != 0 && w.ends.deadline <= lastExpired(c.now, c.level) {
 		return

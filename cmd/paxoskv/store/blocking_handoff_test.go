@@ -206,6 +206,7 @@ func TestSnapshotUnparks(t *testing.T) {
 func TestWaitersAreAlikeOnAllReplicas(t *testing.T) {
 	forms := strings.Split("park # BLPOP k? k? 0,park # BLMOVE k? k? LEFT RIGHT 0,collect #,"+
 		"park # BZPOPMIN k? 0,cancel # # #,RPUSH k? # #,ZADD k? # #,DEL k? k?,SWAPDB 0 1,"+
+		"RENAME k? k?,LTRIM k? ? ?,ZREM k? #,"+
 		"PEXPIRE k? #,PEXPIRE s? ##,XGROUP CREATE s? g $ MKSTREAM,XGROUP SETID s? g $,"+
 		"park # XREADGROUP GROUP g c? BLOCK 0 STREAMS s0 s1 > >,XREADGROUP GROUP g c STREAMS s? >,"+
 		"multi XGROUP CREATECONSUMER s0 g ##; XADD s1 * f v; XADD s0 * f v", ",")

@@ -89,10 +89,11 @@ func (w *waiter) eachEntry(fn func(queueEntry) (queueEntry, bool)) {
 
 // waiters has the blocking commands of all replicas.
 type waiters struct {
-	all    *btree.Map[Ticket, *waiter]
-	queues *btree.BTreeG[queueEntry]
-	last   uint64 // the latest order; 0 while there are no waiters
-	bytes  int
+	all     *btree.Map[Ticket, *waiter]
+	queues  *btree.BTreeG[queueEntry]
+	holders *btree.BTreeG[queueEntry] // the served ones with elements to put back, by key
+	last    uint64                    // the latest order; 0 while there are no waiters
+	bytes   int
 
 	// These last for one entry of the log.
 	due      bool          // ready or replaced has something
@@ -104,7 +105,7 @@ type waiters struct {
 
 func newWaiters() waiters {
 	return waiters{all: new(btree.Map[Ticket, *waiter]), queues: newOrdered(queueEntry.less),
-		isReady: map[databaseKey]bool{}}
+		holders: newOrdered(queueEntry.less), isReady: map[databaseKey]bool{}}
 }
 
 // add adds a waiter at the tail of its queues.
@@ -118,6 +119,17 @@ func (q *waiters) insert(w *waiter) {
 	q.all.Set(w.ticket, w)
 	q.bytes += w.size()
 	w.eachEntry(q.queues.Set)
+	if len(w.taken) > 0 {
+		q.holders.Set(w.holding())
+	}
+}
+
+// replace exchanges a waiter for another one with its ticket and order.
+func (q *waiters) replace(w *waiter) {
+	last := q.last
+	q.remove(w.ticket)
+	q.insert(w)
+	q.last = last
 }
 
 // remove returns the waiter of a ticket, or nil if there is none.
@@ -126,6 +138,7 @@ func (q *waiters) remove(t Ticket) *waiter {
 	if ok {
 		q.bytes -= w.size()
 		w.eachEntry(q.queues.Delete)
+		q.holders.Delete(w.holding())
 	}
 	if q.all.Len() == 0 {
 		q.last = 0 // checkpoints store it only in waiter records

@@ -85,6 +85,9 @@ func expireIn(unit int64, absolute bool) func(c *call) error {
 		}
 		e := c.entry(key)
 		byWall := absolute || c.level < feature.ExpireByClock
+		if e == nil && at <= c.wall() && o.hold(expiry{}, c.expireAt(at), byWall) {
+			c.voidReceipts(c.holdersOf(c.database, borrow(key)))
+		}
 		if e == nil || !o.hold(e.expiry, c.expireAt(at), byWall) {
 			c.out.Bool(false)
 			return nil

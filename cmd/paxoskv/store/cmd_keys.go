@@ -78,6 +78,7 @@ func renameKey(c *call) error {
 		return nil
 	case !bytes.Equal(from, to):
 		c.put(c.database, to, c.own(from, e))
+		c.moveReceipts(from, c.database, to)
 		c.delete(from)
 	}
 	if onlyNew {
@@ -116,6 +117,7 @@ func moveKey(c *call) error {
 		return nil
 	}
 	c.put(to, key, c.own(key, e))
+	c.moveReceipts(key, to, key)
 	c.delete(key)
 	c.out.Bool(true)
 	return nil
@@ -202,6 +204,7 @@ func swapDatabases(c *call) error {
 	if c.undo.number != 0 {
 		c.undo.add(swap)
 	}
+	c.swapReceipts(swapped[0], swapped[1])
 	c.wakeAll(swapped[0])
 	c.wakeAll(swapped[1])
 	c.notifyReplaced()
@@ -256,6 +259,7 @@ func flushDatabase(c *call) error {
 
 // flush removes all keys of a database.
 func (s *dataset) flush(i int) {
+	s.voidReceipts(s.holdersIn(i))
 	d := &s.databases[i]
 	if d.keys.len() == 0 {
 		return
