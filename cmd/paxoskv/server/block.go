@@ -29,21 +29,15 @@ func (c *conn) block(command *store.Command, args [][]byte) {
 	for i := range args {
 		args[i] = bytes.Clone(args[i]) // the input buffer is refilled during the wait
 	}
-	if err := c.pin(command, args); err != nil {
-		c.reply(func() { c.out.Error(err.Error()) })
-		return
-	}
 	if c.write() != nil { // the earlier replies must not wait for this one
 		c.closing = true
 		return
 	}
-	b := blocking{waiter: c.server.waiters.add(command, args),
-		conn: c, command: command, args: args}
-	defer c.server.waiters.remove(b.waiter)
-	result, err := b.try()
-	if err == nil && len(result) == 0 {
-		result, err = b.await()
+	run := c.consume
+	if command.Flags&store.Writes == 0 {
+		run = c.follow
 	}
+	result, err := run(command, args)
 	c.reply(func() {
 		if err != nil {
 			c.out.Error(err.Error())
@@ -54,32 +48,31 @@ func (c *conn) block(command *store.Command, args [][]byte) {
 	})
 }
 
-// pin resolves each "$" ID of XREAD to the stream's current last ID.
-func (c *conn) pin(command *store.Command, args [][]byte) error {
-	isLast := func(arg []byte) bool { return string(arg) == "$" }
-	if command.Name != "xread" || !slices.ContainsFunc(args, isLast) {
-		return nil
+// consume runs a blocking command that takes elements. It returns no reply if the wait ends without
+// one.
+func (c *conn) consume(command *store.Command, args [][]byte) ([]byte, error) {
+	b := blocking{waiter: c.server.waiters.add(command, args),
+		conn: c, command: command, args: args}
+	defer c.server.waiters.remove(b.waiter)
+	result, err := b.try()
+	if err == nil && len(result) == 0 {
+		return b.await()
 	}
-	pin := func() { c.server.Store.Pin(c.database, args) }
-	if c.stale && c.server.mayReadStale() {
-		c.server.replica.Peek(pin)
-		return nil
-	}
-	return c.readKeys(command.Keys(args), pin)
+	return result, err
 }
 
 // try runs the command. If there is no reply, the command is now blocked, either in the replicated
 // store or in a local queue.
 func (b *blocking) try() ([]byte, error) {
 	c := b.conn
-	queues := b.waited || !b.takes || !c.server.waiters.parks.Load()
+	queues := b.waited || !c.server.waiters.parks.Load()
 	if queues { // enqueue first, so that no change is missed
 		c.server.waiters.enqueue(b.waiter, c.database, b.command.Sources(b.args))
 	}
 	wait.Poll(b.unparked)
 	r := store.Park(b.ticket, b.args)
 	r.Waited, b.waited = b.waited, true
-	result, err := c.request(r, !b.takes)
+	result, err := c.request(r, false)
 	b.parked = err == nil && len(result.Replies) == 0
 	if b.parked {
 		c.server.waiters.parks.Store(true)
@@ -150,37 +143,57 @@ const (
 	asError
 )
 
-// await waits for the command's reply. It returns nil on timeout or if the client disconnects.
-func (b *blocking) await() (reply []byte, err error) {
-	c := b.conn
+// error returns the unblocked client's error, which may be nil.
+func (u unblocking) error() error {
+	if u == asError {
+		return errors.New("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+	}
+	return nil
+}
+
+// blockedWait has what ends a blocked client's wait, besides its data and conn.unblocked.
+type blockedWait struct {
+	over <-chan time.Time // the command's timeout
+	gone chan struct{}    // closed once the client has disconnected
+	end  func()
+}
+
+// beginWait marks the client as blocked, until the caller calls end.
+func (c *conn) beginWait(command *store.Command, args [][]byte) blockedWait {
 	c.updateInfo()
 	wait.Poll(c.unblocked) // left over from an earlier wait
 	gone, stop := c.listen()
-	defer stop()
 	c.blocked.Store(true)
-	defer c.blocked.Store(false)
 	c.server.waiters.count.Add(1)
-	defer c.server.waiters.count.Add(-1)
-	defer b.cancel()
-	var over <-chan time.Time
-	if timeout, _ := b.command.Timeout(b.args); timeout > 0 {
-		over = time.After(timeout)
+	w := blockedWait{gone: gone, end: func() {
+		c.server.waiters.count.Add(-1)
+		c.blocked.Store(false)
+		stop()
+	}}
+	if timeout, _ := command.Timeout(args); timeout > 0 {
+		w.over = time.After(timeout)
 	}
+	return w
+}
+
+// await waits for the command's reply. It returns nil on timeout or if the client disconnects.
+func (b *blocking) await() (reply []byte, err error) {
+	c := b.conn
+	w := c.beginWait(b.command, b.args)
+	defer w.end()
+	defer b.cancel()
 	for err == nil && len(reply) == 0 {
 		isOver := false
 		select {
 		case how := <-c.unblocked:
-			if how == asError {
-				err = errors.New("UNBLOCKED client unblocked via CLIENT UNBLOCK")
-			}
-			return nil, err
-		case <-over:
+			return nil, how.error()
+		case <-w.over:
 			isOver = true
-		case <-gone:
+		case <-w.gone:
 		case <-b.ready:
 		case <-b.unparked:
 		}
-		if wait.Poll(gone) {
+		if wait.Poll(w.gone) {
 			c.closing = true
 			return nil, nil
 		}

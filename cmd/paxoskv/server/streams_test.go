@@ -87,3 +87,13 @@ func TestWaitForSwappedDatabase(t *testing.T) {
 	line[0].expectReply(entryOf("s", 1))
 	line[1].expectReply("*2 $1 l $1 x")
 }
+
+func TestReaderGetsTheEntryThatWokeIt(t *testing.T) {
+	all := startRising(t, 0, nil)
+	line := all.waitAt("XREAD BLOCK 0 STREAMS s $", "XREAD BLOCK 0 STREAMS t $")
+	writer := all.dial(1)
+	writer.send("XADD s MAXLEN 1 1 a 1\r\nXADD s MAXLEN 1 2 a 1")
+	line[0].expectReply(entryOf("s", 1))
+	line[1].Close()
+	all.awaitBlocked(0, 0)
+}

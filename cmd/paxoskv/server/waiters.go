@@ -10,9 +10,9 @@ import (
 	"wirepaxos/internal/wait"
 )
 
-// waiters tracks the blocking commands of this replica's clients. Most wait in the store, which
-// serves them: see store.Park. XREAD, which consumes nothing, and all commands below feature level
-// 6 wait in local queues instead, and are retried when a key changes.
+// waiters tracks the blocking commands of this replica's clients that consume elements. They wait
+// in the store, which serves them: see store.Park. If it has no room, or below feature level 6,
+// they wait in local queues instead, and are retried when a key changes.
 type waiters struct {
 	store  *store.Store
 	peek   func(func()) // runs a function with the store's lock held
@@ -31,11 +31,8 @@ type databaseKey struct {
 	key      string
 }
 
-// interest is the value type and consumer group that a command waits for, and whether it consumes.
-type interest struct {
-	kind, group string
-	takes       bool
-}
+// interest is the value type and consumer group that a command waits for.
+type interest struct{ kind, group string }
 
 type waiter struct {
 	interest
@@ -57,7 +54,7 @@ func (s *waiters) attach(to *store.Store, node uint16, peek func(func())) {
 func (s *waiters) add(command *store.Command, args [][]byte) *waiter {
 	w := &waiter{ready: make(chan struct{}, 1), unparked: make(chan struct{}, 1)}
 	kind, group := command.Awaited(args)
-	w.kind, w.takes = kind, command.Flags&store.Writes != 0
+	w.kind = kind
 	if group != nil {
 		w.group = *group
 	}
@@ -127,7 +124,7 @@ func (s *waiters) unlink(w *waiter) (headed []databaseKey) {
 	}
 	for p, at := range w.places {
 		queue := s.queues[p][w.interest]
-		if w.takes && at == queue.Front() && at.Next() != nil {
+		if at == queue.Front() && at.Next() != nil {
 			headed = append(headed, p)
 		}
 		queue.Remove(at)
@@ -162,25 +159,19 @@ func (s *waiters) allReady(database int) {
 	}
 }
 
-// wakeAt wakes all waiters that only read a key, and the head of each other queue that the key can
-// serve. The caller holds mu and the store's lock.
+// wakeAt wakes the head of each queue that a key can serve. The caller holds mu and the store's
+// lock.
 func (s *waiters) wakeAt(p databaseKey) {
 	for wanted, queue := range s.queues[p] {
-		has := s.canServe(p, wanted)
-		for has && queue.Len() > 0 {
-			first := queue.Front().Value.(*waiter)
-			wait.Wake(first.ready)
-			if wanted.takes {
-				break
-			}
-			s.unlink(first) // further changes cost nothing until it retries
+		if s.canServe(p, wanted) {
+			wait.Wake(queue.Front().Value.(*waiter).ready)
 		}
 	}
 }
 
 // canServe reports whether a key has something for a waiter. The caller holds the store's lock.
 func (s *waiters) canServe(p databaseKey, wanted interest) bool {
-	if wanted.takes && wanted.kind == "stream" {
+	if wanted.kind == "stream" {
 		return s.store.Unread(p.database, p.key, wanted.group, 1) > 0
 	}
 	kind, _ := s.store.Elements(p.database, p.key)

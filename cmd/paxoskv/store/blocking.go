@@ -10,8 +10,8 @@ import (
 )
 
 // A blocking command never blocks in the store: without data it replies null, as Redis does on
-// timeout. The store then queues it as a waiter (blocking_handoff.go), or the server retries it
-// when Store.Ready reports one of its keys.
+// timeout. The store then queues it as a waiter (blocking_handoff.go) or as a reader
+// (blocking_readers.go), or the server retries it when Store.Ready reports one of its keys.
 
 var (
 	errTimeout         = errors.New("ERR timeout is not a float or out of range")
@@ -65,23 +65,6 @@ func (command *Command) Awaited(args [][]byte) (kind string, group *string) {
 	return "stream", group
 }
 
-// Pin replaces each "$" among the ids of XREAD by the last id of its stream. So the command waits
-// for the same entries each time that it runs.
-func (store *Store) Pin(database int, args [][]byte) {
-	s := datasetOf(store)
-	o, _ := parseStreamRead(args, false)
-	for i, id := range o.ids {
-		if string(id) != "$" {
-			continue
-		}
-		var last streamID
-		if found := s.stream(database, string(o.keys[i])); found != nil {
-			last = found.lastID
-		}
-		o.ids[i] = last.append(nil)
-	}
-}
-
 // Unread returns how many new entries a stream has for a group, up to limit. If the group is gone
 // it returns limit, since all waiters must wake up for an error.
 func (store *Store) Unread(database int, key, group string, limit int) int {
@@ -106,6 +89,7 @@ func (s *dataset) stream(database int, key string) (found *stream) {
 // wake signals the clients blocked on a key.
 func (s *dataset) wake(database int, key string) {
 	s.waiters.signal(database, key)
+	s.readers.signal(database, key)
 	if s.Ready != nil {
 		s.Ready(database, key)
 	}
@@ -113,6 +97,7 @@ func (s *dataset) wake(database int, key string) {
 
 func (s *dataset) wakeAll(database int) {
 	s.waiters.replaced[database], s.waiters.due = true, true
+	s.readers.replaced = true
 	if s.AllReady != nil {
 		s.AllReady(database)
 	}

@@ -185,6 +185,8 @@ func (s *dataset) notifyRestored(before []Ticket) {
 			s.unparked(t)
 		}
 	}
+	s.readers.replaced = true
+	s.serveReaders()
 	for i := 0; i < Databases && s.AllReady != nil; i++ {
 		s.AllReady(i)
 	}

@@ -127,23 +127,33 @@ func (c *call) serveStreams(o *streamRead, after []streamID) {
 			continue
 		}
 		served++
-		if c.out.Protocol != 3 {
-			c.out.Array(2)
-		}
-		c.out.Bulk(key)
+		c.out.beginStream(key)
 		if o.hasGroup {
 			c.readAsGroup(o, key, after[i], start)
 		} else {
 			s.writeEntries(&c.out, from.next(), highestID, false, o.count)
 		}
 	}
+	c.out.endStreams(start, served)
+}
+
+// beginStream writes what precedes the entries of one stream.
+func (r *Replies) beginStream(key []byte) {
+	if r.Protocol != 3 {
+		r.Array(2)
+	}
+	r.Bulk(key)
+}
+
+// endStreams completes a reply that has n streams from start on.
+func (r *Replies) endStreams(start, n int) {
 	switch {
-	case served == 0:
-		c.out.NullArray()
-	case c.out.Protocol == 3:
-		c.out.insert(start, (*Replies).Map, served)
+	case n == 0:
+		r.NullArray()
+	case r.Protocol == 3:
+		r.insert(start, (*Replies).Map, n)
 	default:
-		c.out.insert(start, (*Replies).Array, served)
+		r.insert(start, (*Replies).Array, n)
 	}
 }
 

@@ -18,7 +18,8 @@
 //
 // Blocked commands are part of the replicated state (blocking_waiters.go). The write that adds an
 // element serves them (blocking_handoff.go), and the element is put back if the client is gone
-// (blocking_giveback.go), unless it was deleted meanwhile (blocking_deleted.go).
+// (blocking_giveback.go), unless it was deleted meanwhile (blocking_deleted.go). A blocked XREAD
+// is served at the same moment, but waits only on its own replica (blocking_readers.go).
 //
 // A read-only request can bypass the log: see Store.Read. It does so unless one of its keys is
 // about to expire (readclock.go). A request with bounded cost may run on the replica's event loop

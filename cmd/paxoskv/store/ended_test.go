@@ -170,14 +170,17 @@ func TestEndedStream(t *testing.T) {
 	var unparked []Ticket
 	c.Unparked = func(t Ticket) { unparked = append(unparked, t) }
 	c.passSecond()
-	read := words("XREAD BLOCK 0 STREAMS s $")
-	c.Pin(0, read)
-	if kind, _ := c.Elements(0, "s"); kind != "" || string(read[5]) != "0-0" {
-		t.Errorf("its type is %q, and $ is %s", kind, read[5])
+	reader := c.follow("XREAD BLOCK 0 STREAMS s $")
+	if kind, _ := c.Elements(0, "s"); kind != "" {
+		t.Errorf("its type is %q", kind)
 	}
 	c.expect("EXISTS s => :0")
 	if len(unparked) != 1 {
 		t.Error("the consumer still waits")
+	}
+	c.do("XADD s 1-1 a b")
+	if replyOf(reader) == waits {
+		t.Error("$ is the last id of the stream that has ended")
 	}
 }
 
