@@ -38,6 +38,7 @@ type Call struct {
 
 	// Only queries use these.
 	source   paxos.NodeID // the replica that Result is from
+	askedAt  paxos.Time   // when peer first got it; 0: it has not
 	timeouts int          // since the last fragment or receipt
 	pinned   bool         // it stays with peer while that sends receipts
 	held     bool         // peer has sent one
@@ -74,6 +75,8 @@ type Caller struct {
 	replyPeer         int            // is asked to send their results
 	reader            int            // for queries; -1: there is none
 	slowUntil         paxos.Time     // until then its queries count as slow: see bestReader
+	rounds            uint64         // counts the queries that were timed
+	roundBegan        paxos.Time     // when the last of them was answered
 	delivered         paxos.Instance // the highest watermark of a replica
 	seen              paxos.Instance // the highest one that came with an answer
 	askedAt           paxos.Time     // the last probe that a serving replica has answered

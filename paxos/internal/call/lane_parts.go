@@ -17,7 +17,7 @@ func (l *lane) takePart(call *Call, a *Answer, peer int) {
 		return
 	}
 	if call.transfer == nil {
-		l.sample(call)
+		l.sample(call, l.c.peers[peer].Node)
 		l.removeInFlight(a.Sequence)
 		call.peer = peer
 		call.Result = make([]byte, p.length)

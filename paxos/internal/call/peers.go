@@ -35,6 +35,7 @@ type peer struct {
 	silent bool       // a probe was unanswered until the next one
 	rtt    paxos.Time // minimum
 	credit uint16     // in the last frame to it
+	timing timing     // of its queries
 	suspicion
 
 	refusedAt paxos.Time // when it last showed another key or cluster; 0: never

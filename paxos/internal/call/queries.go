@@ -1,10 +1,8 @@
 package call
 
 import (
-	"cmp"
 	"slices"
 
-	"wirepaxos/internal/splitmix"
 	"wirepaxos/paxos"
 )
 
@@ -17,12 +15,6 @@ const (
 	maxFetchTimeouts = 4
 	// maxSilentTimeouts is how often a query times out without a receipt before it moves on.
 	maxSilentTimeouts = 3
-
-	// Queries are slow from slowQueryNs on, until they have stayed below quickQueryNs for spreadNs.
-	// Spreading shortens them by up to the number of replicas, which must not end it.
-	slowQueryNs  = 2e6
-	quickQueryNs = slowQueryNs / 8
-	spreadNs     = 10e9
 )
 
 // needs returns the flags of a replica that can take a query.
@@ -31,61 +23,6 @@ func (c *Caller) needs(call *Call) Flags {
 		return Queries | Parts
 	}
 	return Queries
-}
-
-// bestReader returns the nearest replica with some flags, or -1. Among near ones it prefers the one
-// that answers commands, since the leader never delays its values. But callers spread slow queries
-// over the followers that are about as near. The leader stays free for commands: it answers far
-// callers, and those that have waited too long for a follower.
-func (c *Caller) bestReader(needs Flags) int {
-	nearest := c.lowestRanked(needs, func(i int) paxos.Time {
-		if i == c.replyPeer && c.peers[i].rtt <= nearNs {
-			return 0
-		}
-		return min(c.peers[i].rtt, probeNs)
-	})
-	if nearest < 0 || c.now >= c.slowUntil {
-		return nearest
-	}
-	return c.lowestRanked(needs, func(i int) paxos.Time {
-		switch p := &c.peers[i]; {
-		case p.rtt > c.peers[nearest].rtt+nearNs:
-			return probeNs
-		case p.Flags&Leads != 0:
-			return 0
-		default: // rendezvous hashing: a replica that leaves or returns moves only its own callers
-			return -1 - paxos.Time(splitmix.Mix(c.id+uint64(p.Node)*splitmix.Golden)>>2)
-		}
-	})
-}
-
-// lowestRanked returns the serving replica with some flags that has the lowest rank, or -1. A rank
-// is at most probeNs, so a replica with a penalty comes last.
-func (c *Caller) lowestRanked(needs Flags, rank func(peer int) paxos.Time) int {
-	best, lowest := -1, paxos.Time(0)
-	for i := range c.peers {
-		p := &c.peers[i]
-		if !p.serves() || p.Flags&needs != needs {
-			continue
-		}
-		r := cmp.Or(p.penalty(), rank(i))
-		if best < 0 || r < lowest {
-			best, lowest = i, r
-		}
-	}
-	return best
-}
-
-// noteQueryTime records for how long queries take at a replica, without the round trip to it.
-func (c *Caller) noteQueryTime(took paxos.Time) {
-	wasSlow := c.now < c.slowUntil
-	staysSlow := wasSlow && took > quickQueryNs
-	if took > slowQueryNs || staysSlow {
-		c.slowUntil = c.now + spreadNs
-	}
-	if !wasSlow && c.now < c.slowUntil {
-		c.reader = c.bestReader(Queries)
-	}
 }
 
 // expectsReader reports whether a peer may soon take a query: it has the flags and does not serve

@@ -69,7 +69,7 @@ func TestSpreadQueriesDoNotFlap(t *testing.T) {
 			t.Fatalf("the readers were %v, and are %v", first, readers)
 		}
 	})
-	rounds(0, func([]int) {})
+	r.askRounds(t, timingRounds, 1, probeNs/4, times{})
 	if n := callersOf(r.askAll(t, 0)); n[1] != 24 {
 		t.Errorf("the replicas get %v quick queries", n)
 	}
