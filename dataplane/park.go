@@ -1,12 +1,11 @@
 package dataplane
 
 import (
-	"errors"
-	"os"
 	"runtime"
-	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/epoll"
 )
 
 // A loop counts as idle while fewer than busyThreshold cycles in idleWindowNs have work.
@@ -28,43 +27,27 @@ type parking struct {
 	cycles int   // cycles with work in the current window
 	since  int64 // start of that window
 
-	set   *os.File // epoll: timer, and fds while the loop is idle
-	setFD int
-	conn  syscall.RawConn
+	set   *epoll.Set // timer, and fds while the loop is idle
 	timer int
-	event unix.EpollEvent // here, so that a change of the set allocates nothing
-	ready func(fd uintptr) bool
-	woken bool
 }
 
 // newParking returns nil if the process has no descriptors left. A nil *parking is valid and never
 // parks.
 func newParking(l *Loop, fds []unix.PollFd) *parking {
-	p := &parking{loop: l, fds: fds, event: unix.EpollEvent{Events: unix.EPOLLIN}}
+	p := &parking{loop: l, fds: fds}
 	var err error
 	p.timer, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC)
 	if err != nil {
 		return nil
 	}
-	p.setFD, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	p.set, err = epoll.Open()
 	if err != nil {
 		_ = unix.Close(p.timer)
 		return nil
 	}
-	// NewFile registers only non-blocking descriptors with the netpoller.
-	failed := errors.Join(unix.SetNonblock(p.setFD, true),
-		unix.EpollCtl(p.setFD, unix.EPOLL_CTL_ADD, p.timer, &p.event))
-	p.set = os.NewFile(uintptr(p.setFD), "parking")
-	p.conn, err = p.set.SyscallConn()
-	if err != nil || failed != nil {
+	if p.set.Add(int32(p.timer)) != nil {
 		p.close()
 		return nil
-	}
-	// The netpoller reports only events after the first call of ready, so that call polls the set.
-	p.ready = func(set uintptr) bool {
-		again := p.woken
-		p.woken = true
-		return again || hasEvent(int(set))
 	}
 	return p
 }
@@ -97,9 +80,8 @@ func (p *parking) sleep(now int64, nap *unix.Timespec) bool {
 		return false
 	}
 	setTimer(p.timer, nap)
-	p.woken = false
 	p.loop.thread.gaps.voluntary++
-	return p.conn.Read(p.ready) == nil
+	return p.set.Wait() == nil
 }
 
 // begin parks the loop. It is repeated while the loop is idle, because a reopened port has a new
@@ -109,7 +91,7 @@ func (p *parking) begin() {
 		p.loop.thread.leave()
 	}
 	for _, fd := range p.fds {
-		err := unix.EpollCtl(p.setFD, unix.EPOLL_CTL_ADD, int(fd.Fd), &p.event)
+		err := p.set.Add(fd.Fd)
 		if err != nil && err != unix.EEXIST {
 			p.end()
 			return
@@ -123,7 +105,7 @@ func (p *parking) end() {
 		return
 	}
 	for _, fd := range p.fds {
-		_ = unix.EpollCtl(p.setFD, unix.EPOLL_CTL_DEL, int(fd.Fd), nil) // may already be removed
+		p.set.Remove(fd.Fd)
 	}
 	// This thread may have been serving the netpoller and Go's timers. Gosched starts another
 	// thread for that, which would not happen while the loop keeps its P.

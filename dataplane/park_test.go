@@ -90,7 +90,8 @@ func TestParkingFollowsANewSocket(t *testing.T) {
 		t.Fatal("the pipe cannot be replaced", err)
 	}
 	p.sleep(2*idleWindowNs, &unix.Timespec{Nsec: 1000})
-	if setTimer(p.timer, &unix.Timespec{Sec: 3600}); !hasEvent(p.setFD) {
+	setTimer(p.timer, &unix.Timespec{Sec: 3600})
+	if len(p.set.Ready(make([]unix.EpollEvent, 1))) == 0 {
 		t.Error("the set does not have the new pipe")
 	}
 }

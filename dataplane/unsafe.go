@@ -23,20 +23,12 @@ func hiddenPoll(fds []unix.PollFd, timeout *unix.Timespec) {
 		uintptr(unsafe.Pointer(timeout)), 0, 0, 0)
 }
 
-// setTimer arms a timerfd and clears any earlier expiry. Like hasEvent it never blocks, and uses a
-// raw system call to avoid waking sysmon. The kernel retains neither pointer.
+// setTimer arms a timerfd and clears any earlier expiry. It never blocks, and uses a raw system
+// call to avoid waking sysmon. The kernel does not retain the pointer.
 func setTimer(timer int, after *unix.Timespec) {
 	spec := unix.ItimerSpec{Value: *after}
 	_, _, _ = syscall.RawSyscall6(unix.SYS_TIMERFD_SETTIME, uintptr(timer), 0,
 		uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
-}
-
-// hasEvent reports whether a descriptor of an epoll set is ready.
-func hasEvent(set int) bool {
-	var event unix.EpollEvent
-	n, _, _ := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(set),
-		uintptr(unsafe.Pointer(&event)), 1, 0, 0, 0)
-	return n != 0
 }
 
 // openSchedstat opens the calling thread's statistics, or returns -1. unix.Open would allocate the

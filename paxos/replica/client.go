@@ -43,6 +43,7 @@ type Client struct {
 
 	waking  atomic.Int32 // calls of Submit that have their outcome, and have not returned
 	spinner spinner      // belongs to the driver
+	sleeper *sleeper     // belongs to the driver
 	ended   []*pending   // belongs to the driver
 	largest int          // command that fits a frame
 	stop    context.CancelFunc
@@ -242,7 +243,7 @@ func (c *Client) sleep(now int64) {
 	c.sleepsTo = max(c.caller.Deadline(), now)
 	nap, isAwaited := time.Duration(c.sleepsTo-now), c.isAwaited()
 	c.mu.Unlock()
-	poll(fds, nap, isAwaited)
+	c.sleeper.poll(fds, nap, isAwaited)
 	c.mu.Lock()
 	c.sleepsTo = 0
 	if fds[1].Revents != 0 {
@@ -294,5 +295,6 @@ func (c *Client) Close() error {
 	c.unwatch(c.watched)
 	c.caller.Acknowledge()
 	c.port.Flush()
+	c.sleeper.close()
 	return errors.Join(c.port.Close(), unix.Close(c.alarm))
 }

@@ -124,7 +124,8 @@
 // results. Then a retry, or a result of more than 60 KiB, may end with ErrResultLost.
 //
 // Share one Client among a program's goroutines: their calls then share packets and values of the
-// log. A Client without a call holds no thread, but probes every replica once a second.
+// log. A Client without a call holds no thread, but probes every replica once a second. Over UDP it
+// takes two file descriptors, and all Clients of a program share one more.
 //
 // Clients need no ids. The cluster remembers the 16,384 that called last: a command that waits
 // while so many other clients call ends with ErrUnknown.
