@@ -56,7 +56,7 @@ type stateFile struct {
 }
 
 var stateFiles = []stateFile{
-	{"checkpoint", "*.checkpoint", "missing empty shorter longer"}, // it is whole or useless
+	{"checkpoint", "*.checkpoint", "missing empty"}, // parity makes up for one block
 	{"current", segments, "missing empty"},
 	{"kept", segments, "missing empty shorter"},
 	{"spare", segments, ""},

@@ -65,6 +65,9 @@ func (p *Process) addScrubbers() {
 		if r := l.learner; r != nil && r.journal != nil {
 			s.learner = r
 			s.addLoss(r.journal.Loss, s.stateHealed)
+			if damage := r.journal.Repaired; damage != nil {
+				s.losses = append(s.losses, loss{s.noteDamage(damage, true), s.checkpointHealed})
+			}
 		}
 		p.scrubbers = append(p.scrubbers, s)
 	}
@@ -85,6 +88,13 @@ func (s *scrubber) votesHealed() string {
 		return "the acceptor is no member, and needs no votes"
 	}
 	return ""
+}
+
+func (s *scrubber) checkpointHealed() string {
+	if s.learner.journal.CheckpointPending() {
+		return ""
+	}
+	return "the node has repaired its checkpoint from parity, and written it again"
 }
 
 func (s *scrubber) stateHealed() string {

@@ -331,7 +331,7 @@ func TestLossAtAStartIsReported(t *testing.T) {
 	x.checkpoint()
 	x.stop()
 	path, at := x.find("*.checkpoint", "WPCK")
-	x.must(overwrite(path, at))
+	x.must(errors.Join(overwrite(path, at+wal.BlockSize), overwrite(path, at+2*wal.BlockSize)))
 	x.start()
 	s := x.await("the end of the loss", func(s *control.Status) bool {
 		return s.Disks[0].DamagesHealed == 1
@@ -341,6 +341,30 @@ func TestLossAtAStartIsReported(t *testing.T) {
 		strings.Contains(fmt.Sprint(s.Trouble), path) {
 		t.Errorf("%+v: %q\n%s", d, s.Trouble, x.log())
 	}
+}
+
+// A node without peers starts from a checkpoint with a bad block, and replaces the file.
+func TestStartRepairsCheckpoint(t *testing.T) {
+	t.Parallel()
+	x := newSolo(t, oneReplica...)
+	x.write(3)
+	x.checkpoint()
+	x.stop()
+	path, _ := x.find("*.checkpoint", "")
+	x.must(overwrite(path, 2<<20))
+	report, err := wal.Inspect(x.spec.StateDir, x.states[0].Base())
+	if err != nil || report.Damage == nil || report.Checkpoint == 0 {
+		t.Errorf("%+v: %v", report, err)
+	}
+	x.start()
+	s := x.await("the repair",
+		func(s *control.Status) bool { return s.Disks[0].DamagesHealed == 1 })
+	if d := s.Disks[0].Damages[0]; !x.Resumed() || !strings.Contains(d.Healed, "parity") {
+		t.Errorf("%+v\n%s", d, x.log())
+	}
+	x.stop()
+	_, err = wal.ScrubCheckpoint(path, func(int) error { return nil })
+	x.must(err)
 }
 
 // A start that passes a damaged place scrubs without being asked.

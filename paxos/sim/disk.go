@@ -118,7 +118,7 @@ func (d *disk) Open(path string) (io.ReadCloser, error) {
 		r = io.MultiReader(io.LimitReader(r, int64(d.names[i].file.unreadable-1)),
 			iotest.ErrReader(d.badBlock()))
 	}
-	return io.NopCloser(&fileReader{d, path, r}), err
+	return &fileReader{d, path, r}, err
 }
 
 // fileReader reads a file. A read that fails may return a part of the data.

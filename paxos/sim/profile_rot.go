@@ -61,6 +61,9 @@ func (f *faults) damageDisks(r *random) {
 		}
 	}
 	o := f.newRound(r)
+	if r.percent(30) {
+		o.attackCheckpoints()
+	}
 	o.attack(pick(r, 2, 10, 40, 80))
 	isScattered := o.count()
 	if !slices.ContainsFunc(all, (*machine).up) && (isScattered || r.percent(30)) {

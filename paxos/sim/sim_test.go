@@ -156,7 +156,7 @@ func TestLongFaultsHappen(t *testing.T) {
 			"restarts of one", "changes of members"},
 		"rot": {flippedBit, unreadableBlock, lostWrite, misplacedWrite, lostWrite + inCheckpoints,
 			unreadableBlock + inCheckpoints, holesEverywhere, loneCopies, rangesJoined,
-			cutInRotation, cutInCheckpoint, cutInRemoval},
+			cutInRotation, cutInCheckpoint, cutInRemoval, allCheckpointsHit},
 		"disks": {errorEpisodes, errorsAtStart, foreignFiles, lastVotes, processesEnded,
 			"failed starts", "power cuts"},
 		"slow": {"frames over a line's queue", "lines that changed"},

@@ -31,18 +31,11 @@ const (
 	stateHeader     = 40
 )
 
-// WriteCheckpoint writes a checkpoint. application writes the application's state; nil: there is
-// none.
+// WriteCheckpoint writes a checkpoint as a plain stream, as a snapshot has it. application writes
+// the application's state; nil: there is none.
 func WriteCheckpoint(w io.Writer, s *paxos.LearnerState, application func(io.Writer) error) error {
-	b := make([]byte, stateHeader, stateHeader+len(s.Sessions))
-	le.PutUint32(b, checkpointMagic)
-	le.PutUint32(b[offStateVersion:], version)
-	le.PutUint64(b[offPosition:], uint64(s.Instance))
-	le.PutUint64(b[offValues:], s.Values)
-	le.PutUint64(b[offHash:], s.Hash)
-	le.PutUint32(b[offGeneration:], s.Generation)
 	p := chunkWriter{w}
-	if _, err := p.Write(append(b, s.Sessions...)); err != nil {
+	if _, err := p.Write(encodeState(s)); err != nil {
 		return err
 	}
 	if application != nil {
@@ -52,6 +45,18 @@ func WriteCheckpoint(w io.Writer, s *paxos.LearnerState, application func(io.Wri
 		}
 	}
 	return p.put(nil)
+}
+
+// encodeState returns the learner's chunk.
+func encodeState(s *paxos.LearnerState) []byte {
+	b := make([]byte, stateHeader, stateHeader+len(s.Sessions))
+	le.PutUint32(b, checkpointMagic)
+	le.PutUint32(b[offStateVersion:], version)
+	le.PutUint64(b[offPosition:], uint64(s.Instance))
+	le.PutUint64(b[offValues:], s.Values)
+	le.PutUint64(b[offHash:], s.Hash)
+	le.PutUint32(b[offGeneration:], s.Generation)
+	return append(b, s.Sessions...)
 }
 
 // chunkWriter writes each Write as a chunk.
@@ -82,38 +87,76 @@ func (p chunkWriter) put(b []byte) error {
 // is returned as it is: the checkpoint may be intact.
 var ErrCheckpoint = errors.New("the checkpoint is damaged")
 
-// ReadCheckpoint reads the learner's state. application is the rest, and fails where it is damaged.
+// ReadCheckpoint reads the learner's state from a checkpoint with or without parity. application is
+// the rest, and fails where it is damaged beyond repair. Only an r that is an io.ReaderAt can be
+// repaired where the disk cannot read it.
 func ReadCheckpoint(r io.Reader) (s paxos.LearnerState, application io.Reader, err error) {
-	p := &chunkReader{r: r}
-	if err := p.next(); err != nil && !p.over {
+	p := &chunkReader{}
+	s, err = p.open(r)
+	if err != nil {
 		return s, nil, err
+	}
+	return s, p, nil
+}
+
+// open reads the first chunk of a file.
+func (p *chunkReader) open(r io.Reader) (s paxos.LearnerState, err error) {
+	var plain bool
+	p.file, plain, err = openSource(r)
+	if err != nil {
+		return s, err
+	}
+	p.r = p.file
+	if !plain {
+		p.stripes.from = p.file
+		p.r = &p.stripes
+	}
+	if err := p.next(); err != nil && !p.over {
+		return s, err
 	}
 	b := p.rest
 	if len(b) < stateHeader || le.Uint32(b) != checkpointMagic ||
 		le.Uint32(b[offStateVersion:]) != version {
-		return s, nil, fmt.Errorf("%w: it does not begin like one of this version", ErrCheckpoint)
+		return s, fmt.Errorf("%w: it does not begin like one of this version", ErrCheckpoint)
 	}
 	s = paxos.LearnerState{Instance: paxos.Instance(le.Uint64(b[offPosition:])),
 		Values: le.Uint64(b[offValues:]), Hash: le.Uint64(b[offHash:]),
 		Generation: le.Uint32(b[offGeneration:]), Sessions: b[stateHeader:]}
 	p.rest = nil
-	return s, p, nil
+	return s, nil
 }
 
-// VerifyCheckpoint reads a checkpoint to its end and returns the first damage.
-func VerifyCheckpoint(r io.Reader) error {
-	_, application, err := ReadCheckpoint(r)
+// Verified describes a checkpoint that VerifyCheckpoint has read.
+type Verified struct {
+	Instance paxos.Instance // it has everything below
+	Size     int64          // of the file
+	Repaired bool           // the file is damaged, but parity makes up for that
+	Offset   int64          // of the first damage, if there is any
+}
+
+// VerifyCheckpoint reads a checkpoint to its end, and copies the application's state to w. After an
+// error only Offset is valid.
+func VerifyCheckpoint(r io.Reader, w io.Writer) (Verified, error) {
+	var p chunkReader
+	s, err := p.open(r)
 	if err == nil {
-		_, err = io.Copy(io.Discard, application)
+		_, err = io.Copy(w, &p)
 	}
-	return err
+	v := Verified{Instance: s.Instance, Size: p.file.offset, Offset: p.chunkAt}
+	if p.stripes.damaged {
+		v.Repaired, v.Offset = err == nil, p.stripes.damageAt
+	}
+	return v, err
 }
 
 // chunkReader reads the chunks of a checkpoint as one stream.
 type chunkReader struct {
-	r    io.Reader
-	rest []byte // unread part of the current chunk
-	over bool
+	r       io.Reader // file or stripes
+	file    *source
+	stripes stripeReader
+	chunkAt int64  // how much of the file was read before the current chunk
+	rest    []byte // unread part of the current chunk
+	over    bool
 }
 
 func (p *chunkReader) Read(b []byte) (int, error) {
@@ -132,6 +175,15 @@ func (p *chunkReader) next() error {
 	if p.over {
 		return io.EOF
 	}
+	p.chunkAt = p.file.offset
+	err := p.readChunk()
+	if err != nil {
+		p.rest = nil
+	}
+	return p.file.explain(err)
+}
+
+func (p *chunkReader) readChunk() error {
 	var h [chunkHeader]byte
 	if err := p.fill(h[:]); err != nil {
 		return err
@@ -161,7 +213,7 @@ func (p *chunkReader) next() error {
 // fill reads all of b. A file that ends before that is damaged.
 func (p *chunkReader) fill(b []byte) error {
 	_, err := io.ReadFull(p.r, b)
-	if err == io.EOF || err == io.ErrUnexpectedEOF {
+	if isEnd(err) {
 		return fmt.Errorf("%w: %w", ErrCheckpoint, err)
 	}
 	return err

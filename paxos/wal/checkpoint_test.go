@@ -66,12 +66,13 @@ func TestZerosInCheckpoint(t *testing.T) {
 	for at := range file.Len() - chunkHeader {
 		b := bytes.Clone(file.Bytes())
 		clear(b[at:])
-		if err := VerifyCheckpoint(bytes.NewReader(b)); !errors.Is(err, ErrCheckpoint) {
+		_, err := VerifyCheckpoint(bytes.NewReader(b), io.Discard)
+		if !errors.Is(err, ErrCheckpoint) {
 			t.Errorf("zeros from offset %d on: %v", at, err)
 		}
 	}
 	only := bytes.NewReader(make([]byte, chunkHeader))
-	if err := VerifyCheckpoint(only); !errors.Is(err, ErrCheckpoint) {
+	if _, err := VerifyCheckpoint(only, io.Discard); !errors.Is(err, ErrCheckpoint) {
 		t.Errorf("only an empty chunk: %v", err)
 	}
 }

@@ -40,6 +40,8 @@ func TestFormatPage(t *testing.T) {
 		{"checkpoint magic", 0}, {"checkpoint version", offStateVersion}, {"position", offPosition},
 		{"values", offValues}, {"hash", offHash}, {"generation", offGeneration},
 		{"zero", offGeneration + 4}, {"sessions", stateHeader},
+		{"block length", 0}, {"block check", 4}, {"stream", chunkHeader}, {"used", offBlockUsed},
+		{"block kind", offBlockKind}, {"file", offBlockFile}, {"block number", offBlockNumber},
 	}
 	rows := regexp.MustCompile(`(?m)^\| (\d+) \| (\d*) ?\| ([a-z ]+) \|`).FindAllSubmatch(page, -1)
 	if len(rows) != len(fields) {

@@ -170,8 +170,13 @@ func (p *Report) readLearner(r *Recovery, dir string) (err error) {
 			errors.As(r.Hole(p.Delivered), &lost)
 		}
 		gone := &DamageError{File: checkpoint, Missing: isMissing(checkpoint)}
+		if p.Checkpoint > 0 { // parity makes up for any damage
+			damage = nil
+		}
 		p.note(cmp.Or(damage, lost, gone), fmt.Sprintf(
 			"The state ends at instance %d, and had reached %d. %s", p.Delivered, p.Saved, fetches))
+	case damage != nil && p.Checkpoint > 0:
+		p.note(damage, "No state is lost: a start repairs the file from its parity.")
 	case damage != nil:
 		p.note(damage, "No state is lost: a start replays the log instead.")
 	case hole != nil && r.lost == nil:

@@ -97,7 +97,7 @@ func TestReleasedJournal(t *testing.T) {
 }
 
 func TestReleasedCheckpoint(t *testing.T) {
-	if err := VerifyCheckpoint(released(t, "checkpoint-1")); err != nil {
+	if _, err := VerifyCheckpoint(released(t, "checkpoint-1"), io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	s, _, err := ReadCheckpoint(released(t, "checkpoint-1"))

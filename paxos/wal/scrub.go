@@ -184,22 +184,20 @@ func (r *renewal) do(s Store, op Op) error {
 
 // ScrubCheckpoint reads a checkpoint file past the page cache, and returns the instance below which
 // it has everything. It returns a DamageError if the file is missing or damaged, or the disk cannot
-// read it, and 0 without an error if it is replaced meanwhile. pause is as in Log.Scrub.
+// read it. The instance is then 0, unless parity makes up for the damage. It returns 0 without an
+// error if the file is replaced meanwhile. pause is as in Log.Scrub.
 func ScrubCheckpoint(path string, pause func(read int) error) (paxos.Instance, error) {
 	file := &stepReader{path: path, pause: pause, buf: alignedBytes(paced.Step)}
-	state, _, err := ReadCheckpoint(file)
-	chunks, at := chunkReader{r: file}, int64(0)
-	for err == nil {
-		at = file.offset
-		err = chunks.next()
-	}
+	v, err := VerifyCheckpoint(file, io.Discard)
 	switch {
-	case chunks.over:
-		return state.Instance, nil
+	case err == nil && !v.Repaired:
+		return v.Instance, nil
 	case file.replaced || file.ended != nil:
 		return 0, file.ended
+	case err == nil:
+		return v.Instance, &DamageError{File: path, Offset: v.Offset}
 	case errors.Is(err, ErrCheckpoint), sys.IsBadBlock(err), isMissing(path):
-		return 0, &DamageError{File: path, Offset: at, Missing: isMissing(path),
+		return 0, &DamageError{File: path, Offset: v.Offset, Missing: isMissing(path),
 			Unreadable: sys.IsBadBlock(err)}
 	}
 	return 0, fault("read", path, err)
@@ -219,38 +217,46 @@ type stepReader struct {
 
 func (r *stepReader) Read(b []byte) (int, error) {
 	if len(r.rest) == 0 {
-		if err := r.step(); len(r.rest) == 0 {
+		n, err := r.ReadAt(r.buf, r.offset)
+		if n == 0 {
 			return 0, err
 		}
-		r.ended = r.pause(len(r.rest))
-		if r.ended != nil {
-			return 0, r.ended
-		}
+		r.rest = r.buf[:n]
 	}
 	n := copy(b, r.rest)
 	r.rest, r.offset = r.rest[n:], r.offset+int64(n)
 	return n, nil
 }
 
-func (r *stepReader) step() error {
+// ReadAt takes one step, and pauses.
+func (r *stepReader) ReadAt(b []byte, at int64) (int, error) {
+	n, err := r.step(b, at)
+	if n > 0 {
+		r.ended = r.pause(n)
+	}
+	if r.ended != nil {
+		return 0, r.ended
+	}
+	return n, err
+}
+
+func (r *stepReader) step(b []byte, at int64) (int, error) {
 	file, err := openDirect(r.path, os.O_RDONLY|unix.O_NONBLOCK)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer file.Close()
 	info, err := file.Stat()
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if r.first == nil {
 		r.first = info
 		_ = unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED) // in case O_DIRECT is off
 	}
 	r.replaced = !os.SameFile(info, r.first) || !info.ModTime().Equal(r.first.ModTime())
-	if r.replaced || r.offset >= info.Size() { // O_DIRECT may refuse an unaligned offset
-		return io.EOF
+	if r.replaced || at >= info.Size() { // O_DIRECT may refuse an unaligned offset
+		return 0, io.EOF
 	}
-	n, err := direct{file}.ReadAt(r.buf, r.offset)
-	r.rest = r.buf[:n]
-	return err
+	return direct{file}.ReadAt(b, at)
 }

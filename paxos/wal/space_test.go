@@ -94,8 +94,8 @@ func TestUnreadableCheckpointIsNotDamaged(t *testing.T) {
 	data, err := os.ReadFile(d.path("n.checkpoint"))
 	d.must(err)
 	for n := range len(data) + 1 {
-		err := VerifyCheckpoint(io.MultiReader(strings.NewReader(string(data[:n])),
-			iotest.ErrReader(unix.EIO)))
+		_, err := VerifyCheckpoint(io.MultiReader(strings.NewReader(string(data[:n])),
+			iotest.ErrReader(unix.EIO)), io.Discard)
 		if errors.Is(err, ErrCheckpoint) || !errors.Is(err, unix.EIO) {
 			t.Errorf("at byte %d: %v", n, err)
 		}

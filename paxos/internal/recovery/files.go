@@ -74,6 +74,9 @@ func listDir(dir string) (names []string, err error) {
 // it ends the recovery, unless the disk fails and the operator has accepted a loss.
 func (g *groupRecovery) checkReadable(f *file) error {
 	err := f.copyTo(io.Discard)
+	if f.role == 0 && sys.IsBadBlock(err) && f.isRepairable() {
+		return nil
+	}
 	if !g.tolerates(err) {
 		return err
 	}
@@ -97,6 +100,37 @@ func (f *file) copyTo(w io.Writer) error {
 	return err
 }
 
+// isRepairable reports whether parity makes up for all bad blocks of a checkpoint.
+func (f *file) isRepairable() bool {
+	r, err := f.open()
+	if err != nil {
+		return false
+	}
+	defer r.Close()
+	v, err := wal.VerifyCheckpoint(r, io.Discard)
+	if err == nil {
+		f.size = v.Size
+	}
+	return err == nil
+}
+
+// copyCheckpoint writes a checkpoint again, without the damage that its parity makes up for.
+func (f *file) copyCheckpoint(w io.Writer) error {
+	r, err := f.open()
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	state, application, err := wal.ReadCheckpoint(r)
+	if err != nil {
+		return err
+	}
+	return wal.SaveCheckpoint(w, &state, func(w io.Writer) error {
+		_, err := io.Copy(w, application)
+		return err
+	})
+}
+
 // open opens the file. Its errors, and those of reads, are a *readError.
 func (f *file) open() (io.ReadCloser, error) {
 	r, err := f.disk.Open(f.path)
@@ -117,6 +151,15 @@ func (r fileReader) Read(b []byte) (int, error) {
 		err = &readError{r.path, err}
 	}
 	return n, err
+}
+
+// ReadAt reads single blocks, behind one that the disk cannot read.
+func (r fileReader) ReadAt(b []byte, at int64) (int, error) {
+	blocks := wal.BlockReader(r.ReadCloser)
+	if blocks == nil {
+		return 0, errors.ErrUnsupported
+	}
+	return blocks.ReadAt(b, at)
 }
 
 // readSegment fills b, with zeros past the file's end and for the blocks of an unreadable one.

@@ -314,7 +314,7 @@ func (g *groupRecovery) write(r *survivor) error {
 	g.made = append(g.made, s)
 	g.pins.noteState(s.Dir())
 	if h.base.checkpoint != nil {
-		if err := s.Replace(storage.CheckpointFile, h.base.saved.copyTo); err != nil {
+		if err := s.Replace(storage.CheckpointFile, h.base.saved.copyCheckpoint); err != nil {
 			return err
 		}
 	}

@@ -21,6 +21,7 @@ type Journal struct {
 	Loss       *Loss
 	State      transfer.State // nil: there is no application
 	Corruption error          // why a part of the state is lost; nil: none is, or it is safe again
+	Repaired   error          // damage to the checkpoint that the start made up for by parity
 	Resumed    bool           // the start found state on disk, and no part of it is lost
 
 	nodeLog *NodeLog

@@ -65,6 +65,8 @@ func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
 	}
 	if err == nil {
 		j.nodeLog.space.checkpoint.Store(found.Size)
+		j.Repaired = found.Repaired
+		j.due.wanted = j.due.wanted || found.Repaired != nil
 		j.due.level = l.Level()
 		j.last.size = found.Size
 		j.last.at = l.SavedBelow()
@@ -120,7 +122,7 @@ func (j *Journal) writeCheckpoint(application frozen.Write) error {
 	space := &j.nodeLog.space
 	defer space.saving.Store(0)
 	err := j.nodeLog.Dir.Replace(CheckpointFile, func(w io.Writer) error {
-		return wal.WriteCheckpoint(countingWriter{w, &space.saving}, &j.save.learner, application)
+		return wal.SaveCheckpoint(countingWriter{w, &space.saving}, &j.save.learner, application)
 	})
 	j.next.size = space.saving.Load()
 	if err == nil || j.next.size > space.checkpoint.Load() { // a failed one shows a lower bound
@@ -142,13 +144,14 @@ type Checkpoint struct {
 	Size       int64
 	Corruption error // it is damaged, and stays on disk
 	Unreadable error // the disk cannot read it now
+	Repaired   error // it is damaged, and parity has made up for that
 }
 
 // RestoreCheckpoint loads the checkpoint, if there is an intact one, into l and into app, which may
 // be nil. same is the result of s.SameSessions.
 func RestoreCheckpoint(f *cluster.File, s *cluster.State, l *paxos.Learner, app transfer.State,
 	same bool) (c Checkpoint, err error) {
-	size, fault, err := verifyCheckpoint(s, app)
+	verified, fault, err := verifyCheckpoint(s, app)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return c, nil
@@ -179,7 +182,11 @@ func RestoreCheckpoint(f *cluster.File, s *cluster.State, l *paxos.Learner, app 
 	if err != nil {
 		err = fmt.Errorf("its checkpoint in %s cannot be restored: %w", s.Dir(), err)
 	}
-	return Checkpoint{Size: size}, err
+	c.Size = verified.Size
+	if verified.Repaired {
+		c.Repaired = &wal.DamageError{File: checkpointPath(s), Offset: verified.Offset}
+	}
+	return c, err
 }
 
 // replay redelivers the instances after the checkpoint, up to the first that the log lacks. That is

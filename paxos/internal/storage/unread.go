@@ -91,26 +91,25 @@ func (l *NodeLog) Hear(in []paxos.Message, leaderTimeout paxos.Time) {
 // The acceptor must be silent until then, since that group commit has its new identity (M6).
 func (l *NodeLog) IsHeld() bool { return l.wasPaused && l.WAL.Growth() == 0 }
 
-// verifyCheckpoint reads a node's checkpoint to its end, and returns its size. A second try is
-// cheaper than a start without it. app may cancel that, and may be nil.
-func verifyCheckpoint(s *cluster.State, app transfer.State) (size int64, fault, err error) {
+// verifyCheckpoint reads a node's checkpoint to its end. A second try is cheaper than a start
+// without it. app may cancel that, and may be nil.
+func verifyCheckpoint(s *cluster.State, app transfer.State) (v wal.Verified, fault, err error) {
 	for range 2 {
 		var file io.ReadCloser
 		file, err = s.Open(CheckpointFile)
 		if err != nil {
-			return 0, nil, withRemedy(checkpointPath(s), err)
+			return v, nil, withRemedy(checkpointPath(s), err)
 		}
-		var n atomic.Int64
-		fault = wal.VerifyCheckpoint(io.TeeReader(file, countingWriter{untilCanceled{app}, &n}))
+		v, fault = wal.VerifyCheckpoint(file, untilCanceled{app})
 		file.Close()
 		if err := canceled(app); err != nil {
-			return 0, nil, err
+			return v, nil, err
 		}
-		if size = n.Load(); !isUnread(fault) {
+		if !isUnread(fault) {
 			break
 		}
 	}
-	return size, fault, nil
+	return v, fault, nil
 }
 
 // untilCanceled discards what is written, until the start of an application is canceled.

@@ -85,6 +85,9 @@ func (h *Holdings) readLog() {
 
 // checkpointAt returns the instance of a checkpoint, or 0 if a chunk is damaged or missing.
 func checkpointAt(file []byte) paxos.Instance {
+	if hasParity(file) {
+		return repairedAt(file)
+	}
 	for b := file; len(b) >= 8; {
 		n := le.Uint32(b)
 		if int(n) > len(b)-8 || crc32.Update(n, castagnoli, b[8:8+n]) != le.Uint32(b[4:]) {
