@@ -8,7 +8,8 @@
 //
 // Each process has a Guard for its loop. Finish adds an AES-GCM tag to a frame, and encrypts it if
 // the Config or the key file says so. Open verifies the tag of a received frame, decrypts it, and
-// drops replays. SetKeys changes the keys while the process runs. Steady state allocates nothing.
+// drops replays. SetKeys changes the keys while the process runs. The guard renews the AES key of
+// a stream every 2^23 frames. Steady state allocates nothing but those ciphers.
 //
 // paxos/PROTOCOL.md, "Authentication and encryption", states the guarantees and why they hold.
 // Only Load does I/O.

@@ -34,12 +34,18 @@ func (s *scratch) encrypt(c cipher.AEAD, buf, plaintext []byte) {
 // coveredHeader is how many bytes of a header follow the tag.
 const coveredHeader = 44
 
-// open reports whether a frame's tag verifies under c. If so, it decrypts the messages: into to, or
+// open reports whether a frame's tag verifies under r. If so, it decrypts the messages: into to, or
 // in place if that is nil. If not, the frame stays as it was, for the next key.
-func (s *scratch) open(c cipher.AEAD, to, frame []byte) bool {
+func (s *scratch) open(r *keyring, to, frame []byte) bool {
 	if wire.IsShared(frame) {
-		return s.openShared(c, to, frame)
+		return s.openShared(r, to, frame)
 	}
+	_, number, _ := paxos.SealParts(frame)
+	return r.open(number, func(c cipher.AEAD) bool { return s.openWhole(c, to, frame) })
+}
+
+// openWhole is open with one cipher, for a frame without a shared part.
+func (s *scratch) openWhole(c cipher.AEAD, to, frame []byte) bool {
 	tag, number, covered := paxos.SealParts(frame)
 	if !paxos.IsEncrypted(frame) {
 		_, err := c.Open(nil, number, tag, covered)

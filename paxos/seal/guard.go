@@ -23,9 +23,10 @@ type Guard struct {
 	cfg          Config
 	sendsPlain   bool
 	acceptsPlain bool
+	keepsFirst   bool // see Renew
 	peers        [paxos.MaxNodes]peer
 	// send ciphers, by sender and key owner; nil: not made yet
-	sealing  [paxos.MaxNodes]*[paxos.MaxNodes]cipher.AEAD
+	sealing  [paxos.MaxNodes]*[paxos.MaxNodes]*keyring
 	derivers [maxKeys][paxos.MaxNodes]*deriver // by key and owner; nil: not made yet, or impossible
 	shares   uint64                            // numbers the shared parts; never reset
 	scratch  scratch
@@ -60,8 +61,8 @@ type Counts struct {
 // opening holds the receive ciphers for one incarnation of a sender and one key owner.
 type opening struct {
 	owner paxos.NodeID
-	by    [maxKeys]cipher.AEAD // by key; nil: the key is not valid for this owner
-	last  int                  // the key that matched last
+	by    [maxKeys]keyring // by key
+	last  int              // the key that matched last
 }
 
 // New returns the guard of a process.
@@ -94,8 +95,8 @@ func (g *Guard) owner(from paxos.NodeID, to paxos.NodeSet) paxos.NodeID {
 	return 0
 }
 
-// cipherOf returns a sender's cipher for the given key index and owner, or nil if that key is not
-// valid for the owner.
+// cipherOf returns a sender's first cipher for the given key index and owner, or nil if that key is
+// not valid for the owner.
 func (g *Guard) cipherOf(key int, owner paxos.NodeID, s *sender) cipher.AEAD {
 	m := &g.derivers[key][owner]
 	if *m == nil {
@@ -118,7 +119,7 @@ func (g *Guard) Finish(w *paxos.FrameWriter, buf []byte, from paxos.NodeID, to p
 	}
 	n := w.FinishSealed()
 	tag, number, covered := paxos.SealParts(buf)
-	g.sealer(from, to).Seal(tag[:0], number, nil, covered)
+	g.sealer(from, to, number).Seal(tag[:0], number, nil, covered)
 	return n
 }
 
@@ -128,21 +129,9 @@ func (g *Guard) Encrypt(w *paxos.FrameWriter, buf, plaintext []byte, from paxos.
 	to paxos.NodeSet) int {
 	n := w.FinishSealed()
 	w.MarkEncrypted()
-	g.scratch.encrypt(g.sealer(from, to), buf, plaintext)
+	_, number, _ := paxos.SealParts(buf)
+	g.scratch.encrypt(g.sealer(from, to, number), buf, plaintext)
 	return n
-}
-
-// sealer returns the cipher for frames from a node of this process.
-func (g *Guard) sealer(from paxos.NodeID, to paxos.NodeSet) cipher.AEAD {
-	owner := g.owner(from, to)
-	if g.sealing[from] == nil {
-		g.sealing[from] = new([paxos.MaxNodes]cipher.AEAD)
-	}
-	c := &g.sealing[from][owner]
-	if *c == nil {
-		*c = g.cipherOf(0, owner, &sender{g.cfg.Cluster, g.cfg.Group, from, g.cfg.Incarnation})
-	}
-	return *c
 }
 
 // Open returns the reason to drop a valid frame with the header h, or DropNone. It decrypts in
@@ -245,7 +234,7 @@ func (g *Guard) Admit(h *paxos.FrameHeader) {
 func (g *Guard) newOpening(owner paxos.NodeID, h *paxos.FrameHeader) opening {
 	o := opening{owner: owner}
 	for i := range g.cfg.Keys {
-		o.by[i] = g.cipherOf(i, owner, &sender{h.Cluster, h.Group, h.Sender, h.Incarnation})
+		o.by[i] = g.keyringOf(i, owner, sender{h.Cluster, h.Group, h.Sender, h.Incarnation})
 	}
 	return o
 }
@@ -254,10 +243,10 @@ func (g *Guard) newOpening(owner paxos.NodeID, h *paxos.FrameHeader) opening {
 func (o *opening) verify(to, frame []byte, s *scratch) int {
 	for i := range o.by {
 		k := (o.last + i) % maxKeys
-		if o.by[k] == nil {
+		if o.by[k].first == nil {
 			continue
 		}
-		if s.open(o.by[k], to, frame) {
+		if s.open(&o.by[k], to, frame) {
 			o.last = k
 			return k
 		}

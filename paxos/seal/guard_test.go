@@ -2,7 +2,6 @@ package seal
 
 import (
 	"bytes"
-	"crypto/cipher"
 	"encoding/hex"
 	"fmt"
 	"os"
@@ -118,10 +117,10 @@ func TestClientKey(t *testing.T) {
 	} {
 		g := newGuard(start(3), secret.ForClient(6))
 		// a forger uses the key that it has
-		g.sealing[forged.from] = new([paxos.MaxNodes]cipher.AEAD)
+		g.sealing[forged.from] = new([paxos.MaxNodes]*keyring)
 		for owner := range g.sealing[forged.from] {
-			g.sealing[forged.from][owner] = secret.ForClient(6).deriverFor(6).cipherOf(
-				&sender{5, 1, forged.from, start(3)})
+			g.sealing[forged.from][owner] = new(g.keyringOf(0, 6,
+				sender{5, 1, forged.from, start(3)}))
 		}
 		expect(t, forged.what, take(server, send(g, forged.from, forged.to, 2, 9)), paxos.DropSeal)
 	}

@@ -84,14 +84,26 @@ func (k Key) deriverFor(owner paxos.NodeID) *deriver {
 	return &deriver{mac: hmac.New(sha256.New, k.secret[:])}
 }
 
-// cipherOf returns the cipher for the frames of a sender.
-func (m *deriver) cipherOf(s *sender) cipher.AEAD {
+// cipherOf returns the first cipher for the frames of a sender.
+func (m *deriver) cipherOf(s *sender) cipher.AEAD { return m.expand(m.infoOf(s)) }
+
+// renewedCipher returns the cipher for a later phase of a sender's stream.
+func (m *deriver) renewedCipher(s *sender, p phase) cipher.AEAD {
+	info := binary.LittleEndian.AppendUint32(m.infoOf(s), p.stream)
+	return m.expand(binary.LittleEndian.AppendUint64(info, p.upper))
+}
+
+func (m *deriver) infoOf(s *sender) []byte {
 	info := append(m.info[:0], "wirepaxos frames"...)
 	info = binary.LittleEndian.AppendUint64(info, uint64(s.cluster))
 	info = binary.LittleEndian.AppendUint64(info, uint64(s.incarnation))
 	info = binary.LittleEndian.AppendUint16(info, uint16(s.group))
+	return append(info, uint8(s.node))
+}
+
+func (m *deriver) expand(info []byte) cipher.AEAD {
 	m.mac.Reset()
-	m.mac.Write(append(info, uint8(s.node), 1)) // HKDF ends its first block with 1
+	m.mac.Write(append(info, 1)) // HKDF ends its first block with 1
 	block, err := aes.NewCipher(m.mac.Sum(m.sum[:0])[:16])
 	if err != nil {
 		panic(fmt.Sprintf("seal: %v", err)) // the key has another length

@@ -21,7 +21,8 @@ const sharedStream = math.MaxUint32
 func (g *Guard) Share(buf, data []byte, from paxos.NodeID) (shared []byte) {
 	number := g.shares
 	g.shares++
-	sealed := g.sealer(from, 0).Seal(buf[:0], g.scratch.sharedNonce(number), data, nil)
+	nonce := g.scratch.sharedNonce(number)
+	sealed := g.sealer(from, 0, nonce).Seal(buf[:0], nonce, data, nil)
 	return wire.AppendTrailer(sealed, number)
 }
 
@@ -32,7 +33,7 @@ func (g *Guard) FinishShared(w *paxos.FrameWriter, buf, shared []byte, from paxo
 	tag, number, covered := paxos.SealParts(buf)
 	own := buf[paxos.FrameHeaderSize:n]
 	additional := g.scratch.sharedData(covered, shared[len(shared)-wire.TrailerSize:])
-	copy(tag, g.sealer(from, 0).Seal(own[:0], number, own, additional)[len(own):])
+	copy(tag, g.sealer(from, 0, number).Seal(own[:0], number, own, additional)[len(own):])
 	return n
 }
 
@@ -48,7 +49,7 @@ func (s *scratch) sharedData(covered, trailer []byte) []byte {
 }
 
 // openShared is open for a shared frame.
-func (s *scratch) openShared(c cipher.AEAD, to, frame []byte) bool {
+func (s *scratch) openShared(r *keyring, to, frame []byte) bool {
 	tag, number, covered := paxos.SealParts(frame)
 	body := covered[coveredHeader:]
 	own, shared, trailer := wire.SplitShared(body)
@@ -63,15 +64,21 @@ func (s *scratch) openShared(c cipher.AEAD, to, frame []byte) bool {
 	behind := (*[tagSize]byte)(body[len(own):])
 	saved, additional := *behind, s.sharedData(covered, trailer)
 	copy(behind[:], tag)
-	_, err := c.Open(plain[:0], number, body[:len(own)+tagSize], additional)
+	ok := r.open(number, func(c cipher.AEAD) bool {
+		_, err := c.Open(plain[:0], number, body[:len(own)+tagSize], additional)
+		return err == nil
+	})
 	*behind = saved
-	if err != nil {
+	if !ok {
 		return false
 	}
 	nonce := s.sharedNonce(binary.LittleEndian.Uint64(trailer[wire.OffSharedNumber:]))
-	_, err = c.Open(plain[len(own):len(own)], nonce, shared[:len(shared)+tagSize], nil)
-	if err == nil && to == nil {
+	ok = r.open(nonce, func(c cipher.AEAD) bool {
+		_, err := c.Open(plain[len(own):len(own)], nonce, shared[:len(shared)+tagSize], nil)
+		return err == nil
+	})
+	if ok && to == nil {
 		copy(body, plain)
 	}
-	return err == nil
+	return ok
 }

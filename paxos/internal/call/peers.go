@@ -145,7 +145,7 @@ func (c *Caller) probe() {
 		if p.aead != nil {
 			c.ask(i)
 		}
-		if p.aead == nil || p.silent || p.key != c.key.id {
+		if p.aead == nil || p.silent || c.needsNewKey(p) {
 			p.hello = cmp.Or(p.hello, sys.Random())
 			c.cfg.Send(i, c.key.sign(c.out, &header{kind: typeHello, ticket: ticket{caller: c.id},
 				number: p.hello, group: c.cfg.Group, to: p.Node, peer: uint8(i)}))
@@ -162,6 +162,15 @@ func (c *Caller) probe() {
 		c.pause = min(c.pause, max(probeNs/4, 2*c.lanes[Command].latency))
 	}
 	c.probedAt, c.probeAt = c.now, c.now+c.pause
+}
+
+// renewFrames is the number of frames after which a caller replaces a connection, and so its key.
+// It is half of what RFC 9001, appendix B.1.1, allows one key for packets of up to 2 KiB.
+const renewFrames = 1 << 27
+
+// needsNewKey reports whether a connection predates a change of keys, or has been used enough.
+func (c *Caller) needsNewKey(p *peer) bool {
+	return p.key != c.key.id || p.sent+p.top >= renewFrames
 }
 
 // ask sends a probe over a connection.
@@ -269,7 +278,7 @@ func (c *Caller) heard(p *peer, h *header, probed bool) {
 	p.ready = true
 	p.asked = 0
 	p.silent = false
-	if p.key == c.key.id {
+	if !c.needsNewKey(p) {
 		p.hello = 0
 	}
 	// Without the flag Parts, a replica does not say whether it is stalled.

@@ -14,6 +14,7 @@ const (
 	flagRepeats             // the sender retransmits lost data, so acknowledge all data at once
 	flagJoins               // the sender takes long frames
 	flagShares              // the sender takes shared frames
+	flagRenews              // the sender takes frames with a renewed key
 
 	takesShift = 16 // the upper half of the flags is Config.TakesBatch
 )
@@ -169,6 +170,7 @@ func (p *Peer) OnAck(now, arrived int64, b []byte) bool {
 	p.requests, p.PeerRepeats = 0, flags&flagRepeats != 0
 	p.lengths.joins, p.Takes = flags&flagJoins != 0, int(flags>>takesShift)
 	p.lengths.shares = flags&flagShares != 0
+	p.renews = flags&flagRenews != 0
 	if flags&flagRequest != 0 {
 		p.inbound.urgent = true
 		p.wake(now)

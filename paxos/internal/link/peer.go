@@ -44,6 +44,7 @@ type Peer struct {
 
 	cfg     Config
 	acks    bool // the peer has sent an acknowledgement since its start
+	renews  bool // it takes frames with a renewed key
 	rtt     roundTrip
 	control congestion
 	undo    undo
@@ -81,7 +82,7 @@ func NewPeer(c Config) *Peer {
 	p.flight.frames = make([]frame, minRecords<<doublings)
 	p.queues[lostData].buf = c.Memory.Bytes(c.QueueBytes / 2)
 	p.queues[newData].buf = c.Memory.Bytes(c.QueueBytes)
-	p.abilities = uint32(c.TakesBatch) << takesShift
+	p.abilities = uint32(c.TakesBatch)<<takesShift | flagRenews
 	if c.Joins {
 		p.abilities |= flagJoins | flagShares
 	}
@@ -94,6 +95,7 @@ func NewPeer(c Config) *Peer {
 func (p *Peer) Restart(incarnation uint64) {
 	p.forget()
 	p.acks = false
+	p.renews = false
 	p.requests = 0
 	p.Window = 0
 	p.Repeats = false
@@ -126,6 +128,9 @@ func (p *Peer) forget() {
 
 // Acks reports whether the peer acknowledges frames. If not, the link limits nothing.
 func (p *Peer) Acks() bool { return p.acks }
+
+// Renews reports whether the peer takes frames with a renewed key.
+func (p *Peer) Renews() bool { return p.renews }
 
 // Clear reports whether every message may bypass the queue: the path has a low RTT and no recent
 // loss, and the window is open.

@@ -61,9 +61,11 @@ func (t *Transport) finishShared(b *builder) (length int, rest []byte) {
 		t.forgetShared()
 		s.data = data
 		s.sender = b.sender
+		t.guard.Renew(t.allRenew())
 		s.sealed = t.guard.Share(s.sealed, data, from)
 	}
 	b.tail.data = nil
+	t.guard.Renew(t.renews(b))
 	return t.guard.FinishShared(&b.w, b.frame.Data, s.sealed, from), s.sealed
 }
 
