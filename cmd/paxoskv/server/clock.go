@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/store"
 	"wirepaxos/internal/wait"
 )
 
@@ -14,8 +15,8 @@ import (
 // clocks in their answers to a livenessQuery.
 
 const (
-	clockTolerance = time.Second // a clock that is off by less is not corrected
-	clockInterval  = time.Hour   // between two comparisons of a clock that was right
+	clockTolerance = store.ClockTolerance // a clock that is off by less is not corrected
+	clockInterval  = time.Hour            // between two comparisons of a clock that was right
 )
 
 // wallClock compares this machine's clock with those of the peers. It describes a clock by its lead
@@ -23,6 +24,10 @@ const (
 type wallClock struct {
 	majority atomic.Pointer[clockLead] // nil: fewer than two peers have sent their clocks
 	skew     atomic.Int64              // tests add it to this machine's clock
+
+	storeMajority int           // of the replicas, if some acceptors have no store; else 0
+	catchingUp    atomic.Bool   // the server has a quorum, but serves only its peers: see catchUp
+	heard         chan struct{} // there is news for renewBound
 
 	// These are guarded by others.mu.
 	asked uint64 // the number of the latest livenessQuery
@@ -63,17 +68,14 @@ func (c *wallClock) hear(node uint16, showed, now time.Duration) {
 	c.peers[node] = clockLead{showed - now, showed - time.Duration(c.asked), now}
 	maps.DeleteFunc(c.peers,
 		func(_ uint16, l clockLead) bool { return now-l.measured > 2*clockInterval })
-	var mins, maxes []time.Duration
-	for _, l := range c.peers {
-		mins, maxes = append(mins, l.min), append(maxes, l.max)
+	// The local clock is the one in doubt, so it only counts towards the size of a majority.
+	majority := (len(c.peers)+1)/2 + 1
+	if lead, ok := majorityLead(slices.Collect(maps.Values(c.peers)), majority); ok {
+		c.majority.Store(&lead)
+	} else {
+		c.majority.Store(nil)
 	}
-	slices.Sort(mins)
-	slices.Sort(maxes)
-	var lead *clockLead
-	if majority := (len(mins)+1)/2 + 1; majority <= len(mins) {
-		lead = &clockLead{min: mins[len(mins)-majority], max: maxes[majority-1]}
-	}
-	c.majority.Store(lead)
+	wait.Wake(c.heard)
 }
 
 // watchClock reports a wrong clock, until the server ends. It has the clocks compared again after a

@@ -79,10 +79,12 @@ func (s *Server) initNotes() {
 	o.timeout, o.live, o.open = answerTimeout, map[uint16]uint64{}, map[uint64]*query{}
 	o.quiet, o.announcedAt = map[uint16]bool{}, map[uint16]uint64{}
 	s.Store.Noted, s.clock.peers = s.noted, map[uint16]clockLead{}
+	s.clock.heard = make(chan struct{}, 1)
 }
 
 // expectOthers marks the replicas of a cluster file as live, before the replica opens.
 func (s *Server) expectOthers(f *cluster.File) {
+	s.clock.countStores(f)
 	for _, n := range f.Learners() {
 		if n.Roles.Has(cluster.Client) && n.ID != s.Node {
 			s.others.live[n.ID] = 0
@@ -154,8 +156,12 @@ func number(b []byte) uint64 {
 
 // broadcast submits control messages to the log, and reports whether they were applied.
 func (s *Server) broadcast(notes ...[][]byte) bool {
+	quorum := context.Context(s.quorum.state.Load())
+	if s.clock.catchingUp.Load() {
+		quorum = s.ended
+	}
 	s.others.mu.Lock()
-	ctx, cancel := context.WithTimeout(s.quorum.state.Load(), s.quorum.atLeast(s.others.timeout))
+	ctx, cancel := context.WithTimeout(quorum, s.quorum.atLeast(s.others.timeout))
 	s.others.mu.Unlock()
 	defer cancel()
 	if ctx.Err() != nil || s.disks.stopped.Load() {
@@ -298,6 +304,7 @@ func (s *Server) announceLive() {
 		s.broadcast(note)
 		o.forget(q) // timely answers still mark their senders as live
 		o.announcedIn = now
+		wait.Wake(s.clock.heard) // a single replica gets no answer
 	}
 }
 
@@ -395,7 +402,7 @@ func (s *Server) takeQuery(asker uint16, number uint64, words [][]byte, receiver
 		}
 	}
 	// A replica that is catching up replays old queries, which must not affect current clients.
-	if s.quorum.lost() == nil {
+	if s.quorum.lost() == nil || s.clock.catchingUp.Load() {
 		select {
 		case s.others.asked <- r:
 		default:

@@ -26,11 +26,12 @@
 // (short.go).
 //
 // Commands are deterministic: they depend only on the state, the request and the cluster's feature
-// level (package feature). Time is the replicated clock, and the log position seeds random numbers.
+// level (package feature). Time is the replicated clock (clock.go), and the log position seeds
+// random numbers.
 // Commands are grouped by data type: cmd_strings.go, cmd_hashes.go, and so on. Keyspace
 // notifications (events.go) and cache invalidations (observe.go) are derived from a command's
-// changes. Servers also use the log for control messages (note.go) and to choose Sentinel's master
-// (primary.go).
+// changes. Servers also use the log for control messages (note.go, control.go), to choose
+// Sentinel's master (primary.go), and to count their subscribers (subscribers.go).
 //
 // # Keys
 //

@@ -55,9 +55,9 @@ func (store *Store) Deadline() (at time.Duration, ok bool) {
 	case at > math.MaxInt64/2:
 		return 0, false
 	case at <= now:
-		return at - time.Millisecond, true
+		return at - time.Millisecond - s.clockState.skipped, true
 	}
-	return at - at%expiryStep + expiryStep, true
+	return at - at%expiryStep + expiryStep - s.clockState.skipped, true
 }
 
 // Expire implements replica.DeadlineMachine. Below feature level 8 only a request expires keys.
@@ -69,7 +69,7 @@ func (store *Store) Expire(t replica.Tick) {
 	if s.Applied != nil {
 		defer s.Applied()
 	}
-	s.now, s.level = max(s.now, t.Time), t.Level
+	s.advance(t.Time, t.Level)
 	s.expire()
 	s.packCollections()
 }

@@ -26,8 +26,7 @@ type Primary struct {
 // Grace is how long a primary has to answer a challenge. Changing it needs a new feature level.
 const Grace = 3 * time.Second
 
-// claimCommand is in no table, so neither clients nor scripts can call it. To a store below feature
-// level 1 it is an unknown command.
+// claimCommand names a control request.
 const claimCommand = "paxoskv:claim"
 
 // Claim returns the request by which a replica claims to be the primary. It has no effect unless
@@ -45,18 +44,12 @@ func HandOver(epoch uint64, successor uint16, address string) *Request {
 func (p *Primary) request() *Request {
 	var w encoder
 	p.save(&w)
-	return &Request{Protocol: 2, Commands: [][][]byte{{[]byte(claimCommand), w.data}}}
+	return controlRequest(claimCommand, w.data)
 }
 
-// claim applies the current request if it is a claim, and reports whether it is one.
-func (s *dataset) claim() bool {
-	all := s.request.Commands
-	isClaim := len(all) == 1 && len(all[0]) == 2 && string(all[0][0]) == claimCommand
-	if !isClaim || s.level < feature.Claims {
-		return false
-	}
-	d := decoder{data: all[0][1]}
-	claim, p := loadPrimary(&d), s.primary
+// claim applies a claim.
+func (s *dataset) claim(d *decoder) {
+	claim, p := loadPrimary(d), s.primary
 	switch {
 	case d.failed || claim.Epoch != p.Epoch:
 	case p.Epoch != 0 && claim.Node == p.Node && claim.Address == p.Address:
@@ -68,7 +61,6 @@ func (s *dataset) claim() bool {
 		p.Ends = s.now + Grace
 	}
 	s.setPrimary(p)
-	return true
 }
 
 func (s *dataset) setPrimary(p Primary) {

@@ -31,6 +31,7 @@ func (c *call) readClock() *clockBound {
 		return b
 	}
 	if bound, excess, ok := c.ClockBound(); ok {
+		bound += c.clockState.skipped
 		tooHighBy := max(excess-maxTTLErrorMs*time.Millisecond, 0)
 		b.latestMs = max(bound.Milliseconds(), c.clock())
 		b.isPrecise = tooHighBy == 0
