@@ -160,7 +160,7 @@ func TestImportFromLaggingReplica(t *testing.T) {
 }
 
 // A paused master answers nothing. Its heartbeats show whether the store has its last write.
-func TestImportFromReplicaOfPausedMaster(t *testing.T) {
+func TestImportFromReplicaOfPausedPrimary(t *testing.T) {
 	tier.System(t)
 	t.Parallel()
 	for _, link := range []string{"works", "recovers", "hangs"} {

@@ -9,8 +9,8 @@ import "time"
 const (
 	// heartbeatTimeout leaves a margin above the default of repl-ping-replica-period, 10 s.
 	heartbeatTimeout = 15 * time.Second
-	// heartbeatQuiet is how long no write must follow a heartbeat. A link that has hung delivers old
-	// heartbeats, with the later writes right behind them.
+	// heartbeatQuiet is how long no write must follow a heartbeat. A link that has hung delivers
+	// old heartbeats, with the later writes right behind them.
 	heartbeatQuiet = time.Second
 )
 
@@ -60,7 +60,7 @@ func (f *follower) awaitHeartbeat() (lost, err error) {
 				f.caughtUp = true
 				return nil, nil
 			case f.isDue():
-				f.printf("waiting for a heartbeat of the master, which cannot be asked: %v", f.doubt)
+				f.printf("waiting for a heartbeat of the master: %v", f.doubt)
 			}
 		}
 	}
