@@ -104,9 +104,33 @@ func TestEmptyMajorityNeedsTheRunbook(t *testing.T) {
 				table.Take(1, id, 1, &Report{Hears: 0xe, Voters: 0xe, Epoch: 1, Votes: true})
 			}
 		}
+		for range 3 {
+			table.CheckQuorum(1)
+		}
 		h, _ := table.Status(2, func(wire.NodeID) string { return "" })
 		if strings.Contains(h.Causes[0], "A lost quorum") != (empty.Len() == 2) {
 			t.Errorf("%b are empty: %q", empty, h.Causes)
+		}
+	}
+}
+
+// At a first start the others are not heard yet, or still ask for their cluster. The status points
+// to a disaster recovery only when the log tells of a lost quorum.
+func TestFirstStartIsNoLostQuorum(t *testing.T) {
+	const patience = 4
+	for _, obstacle := range []State{OK, Empty} {
+		table := New(Config{Patience: patience, Copies: 1, Emit: func(outbox.Event) {}})
+		table.Keep(0xe)
+		for tick := range wire.Time(2 * patience) {
+			now := (tick + 1) * Interval
+			table.Take(now, 1, 1, &Report{Hears: 0x2, Voters: 0xe, Epoch: 1, Votes: true})
+			table.Observe(now, 2, Contact{Obstacle: obstacle})
+			table.Observe(now, 3, Contact{Obstacle: obstacle})
+			table.CheckQuorum(now)
+			h, _ := table.Status(now, func(wire.NodeID) string { return "" })
+			if strings.Contains(h.Causes[0], "A lost quorum") != (tick > patience) {
+				t.Errorf("after %d intervals: %q", tick, h.Causes)
+			}
 		}
 	}
 }

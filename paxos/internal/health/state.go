@@ -91,7 +91,7 @@ var texts = [...]struct {
 // The advice for members that are down: in general, without a quorum, and for new ones.
 const (
 	restartAdvice = "start what is down, or use `admin members replace`"
-	quorumAdvice  = "start what is down, or check the network of this node. " + recoveryAdvice
+	quorumAdvice  = "start what is down, or check the network of this node"
 	joinAdvice    = "start what was added, or take it back with `admin members remove`"
 )
 

@@ -221,9 +221,8 @@ func (v *view) causes(faulty wire.NodeSet) (list []string) {
 		ids := faulty & v.where(func(m *member, s State) bool {
 			return s == State(state) && !(m.Local && text.warned)
 		})
+		mayBeLost := text.advice == restartAdvice || State(state) == Empty || State(state) == NoVote
 		switch {
-		case !v.quorum && (State(state) == Empty || State(state) == NoVote):
-			text.advice += ". " + recoveryAdvice
 		case text.advice != restartAdvice:
 		case !v.quorum:
 			text.advice = quorumAdvice
@@ -231,6 +230,10 @@ func (v *view) causes(faulty wire.NodeSet) (list []string) {
 			text.advice = joinAdvice
 		case State(state) == Silent:
 			text.advice += ". If such a node is running, check the network between the members"
+		}
+		// Members look down or empty for a moment of each start. CheckQuorum waits that out.
+		if mayBeLost && !v.quorum && v.lost {
+			text.advice += ". " + recoveryAdvice
 		}
 		switch {
 		case ids == 0 || text.one == "" || State(state) == Leaderless && v.leader == 0:
