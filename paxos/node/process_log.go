@@ -170,7 +170,7 @@ func logNotice(l *slog.Logger, n *Notice) {
 		{"instance", e.Instance != 0, e.Instance},
 		{count, e.Count != 0, e.Count},
 		{"reason", e.Leadership.Cause != 0, e.Leadership.Cause.String()},
-		{"level", e.Level != paxos.Level{}, e.Level.String()},
+		{"feature_level", e.Level != paxos.Level{}, e.Level.String()},
 	} {
 		if f.known {
 			fields = append(fields, f.name, f.value)
