@@ -81,6 +81,7 @@ type Acceptor struct {
 	repeated   repeats
 	pending    []pendingRepeat
 	readers    readers
+	lease      diskLease
 	wal        walState
 	rollback   rollbackCheck
 	doubt      doubt
@@ -140,6 +141,7 @@ func NewAcceptor(cfg AcceptorConfig) *Acceptor {
 		pending:  make([]pendingRepeat, 0, maxPendingRepeats),
 		wal:      walState{durable: cfg.Members.Durable, reserve: LogReserve(largest)},
 		rollback: rollbackCheck{incarnation: cfg.Identity},
+		lease:    diskLease{until: wire.Never},
 	}
 }
 
@@ -190,7 +192,7 @@ func (a *Acceptor) Step(now Time, in []Message, out *Outbox) {
 		case KindMembers:
 			a.onMembers(m, out)
 		case KindRead:
-			a.onRead(m)
+			a.onRead(now, m)
 		case KindRecall:
 			a.onRecall(m, out)
 		case KindHi:
@@ -225,7 +227,7 @@ func (a *Acceptor) onAccept(now Time, m *Message, out *Outbox) {
 	case a.joinEpoch == 0:
 		a.refuseToVote(m, out)
 		return
-	case a.outdated(m): // P2
+	case a.outdated(m), a.mayHaveOutbid(m): // P2, W6
 		a.Counters.Preempted++
 		a.preempt(m, out)
 		return
@@ -235,6 +237,8 @@ func (a *Acceptor) onAccept(now Time, m *Message, out *Outbox) {
 	}
 	a.heard = lastLeader{leader: m.Ballot, at: now}
 	switch {
+	case now < a.lease.votesFrom: // A2; the leader sends it again
+		return
 	case m.Instance < a.low:
 		a.Counters.BelowLow++
 		if m.Offset == 0 {
@@ -331,7 +335,7 @@ func (a *Acceptor) preempt(m *Message, out *Outbox) {
 	}
 	p := out.Send(KindPreempted, m.From)
 	p.Ballot = m.Ballot
-	p.Promised = a.promised
+	p.Promised = max(a.promised, m.Ballot)
 	p.Instance = m.Instance
 }
 

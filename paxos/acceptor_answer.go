@@ -9,7 +9,7 @@ import (
 )
 
 // The acceptor's answers to requests about what it accepted: Prepare, Repeat (retransmission
-// request), Hi (learner registration) and Read (read index request).
+// request) and Hi (learner registration).
 
 // Limits on answers, so that no request causes a burst that overruns its sender. Package repair
 // has those that a learner must know.
@@ -29,7 +29,7 @@ func (a *Acceptor) onPrepare(now Time, m *Message, out *Outbox) {
 	case a.joinEpoch == 0:
 		a.refuseToVote(m, out)
 		return
-	case a.outdated(m): // P1
+	case a.outdated(m), a.mayHaveOutbid(m): // P1, W6
 		a.Counters.Preempted++
 		a.preempt(m, out)
 		return
@@ -45,6 +45,7 @@ func (a *Acceptor) onPrepare(now Time, m *Message, out *Outbox) {
 				Record{Kind: RecordPromise, Ballot: m.Ballot, Incarnation: m.FromIncarnation})
 		}
 	}
+	a.doubt.prepared = m.Ballot
 	a.Counters.Prepares++
 	a.hearPrepare(now, m)
 	from := max(m.Instance, a.low)
@@ -78,7 +79,7 @@ func (a *Acceptor) promisePage(now Time, m *Message, from Instance, out *Outbox)
 			n += wire.PromiseEntrySize
 		}
 	}
-	p.Flags = a.rollback.startFlag | a.doubt.flag
+	p.Flags = a.rollback.startFlag | a.doubt.flags
 	if next >= a.high {
 		last = true
 		p.Flags |= FlagLast
@@ -219,31 +220,4 @@ func (a *Acceptor) onHi(now Time, m *Message, out *Outbox) {
 	ok.Low = a.low
 	ok.High = a.high
 	ok.Question = challenge
-}
-
-// readers holds each learner's latest read index request of this step. See package reads.
-type readers struct {
-	asked  NodeSet
-	tokens [MaxNodes]uint64
-}
-
-// onRead records a read index request. An acceptor without a vote may have lost accepted values, so
-// it does not answer.
-func (a *Acceptor) onRead(m *Message) {
-	if a.joinEpoch == 0 || a.learner.Of(m.From) < 0 {
-		return
-	}
-	a.readers.asked |= wire.SetOf(m.From)
-	a.readers.tokens[m.From] = wire.ReadID(m)
-}
-
-// answerReads sends the high watermark to each learner that asked. It need not wait for the WAL: a
-// vote that a restart could lose has never been counted.
-func (a *Acceptor) answerReads(out *Outbox) {
-	for ; a.readers.asked != 0; a.readers.asked &= a.readers.asked - 1 {
-		id := a.readers.asked.Least()
-		m := out.Send(KindReadMark, id)
-		m.High, m.Flags = a.high, a.rollback.startFlag|a.doubt.flag
-		wire.SetReadID(m, a.readers.tokens[id])
-	}
 }

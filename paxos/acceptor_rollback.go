@@ -14,6 +14,9 @@ import (
 // (group.Ledger). A starting acceptor asks all nodes for it and does not vote until they answer. If
 // an answer is past the end of its WAL, it has lost promises and must rejoin as a new member. That
 // also holds for an answer that arrives after it has stopped waiting. PROTOCOL.md, W5.
+//
+// A position from a peer's disk only makes the acceptor doubtful (W6): all nodes may have been
+// restored from snapshots that are seconds apart, and would then all lose their votes.
 
 // recallRetries is how many retry intervals the rollback check waits for further answers. After
 // that the acceptor asks the remaining nodes once per recallRetries intervals.
@@ -34,6 +37,9 @@ type rollbackCheck struct {
 	log   uint64            // end of the WAL at startup; 0 after rejoining
 	acked group.WALPosition // highest position in any answer
 	by    NodeID            // sender of that answer
+
+	recorded  uint64 // highest sequence of its join epoch that a peer has recorded
+	recovered bool   // a doubt about all votes of earlier runs has ended
 
 	incarnation Incarnation // this run of the acceptor
 	detected    bool        // it lost its vote in this run
@@ -122,7 +128,7 @@ func (r *rollbackCheck) ask(now Time, out *Outbox) {
 		r.next = now + recallRetries*r.retry
 	}
 	for rest := r.waits; rest != 0; rest &= rest - 1 {
-		out.Send(KindRecall, rest.Least())
+		out.Send(KindRecall, rest.Least()).Flags = wire.FlagRecorded
 	}
 }
 
@@ -155,9 +161,30 @@ func (a *Acceptor) onWord(now Time, m *Message) {
 	r.answered |= wire.SetOf(m.From)
 	r.until = now + recallRetries*r.retry
 	w := group.WALPosition{JoinEpoch: Epoch(m.Generation), Sequence: wire.WALPosition(m)}
-	if w.IsAfter(r.acked) {
+	if m.Flags&wire.FlagRecorded != 0 && w.JoinEpoch == a.joinEpoch {
+		a.onRecorded(w.Sequence)
+	} else if w.IsAfter(r.acked) {
 		r.acked, r.by = w, m.From
 	}
+}
+
+// onRecorded handles a position from a peer's disk.
+func (a *Acceptor) onRecorded(sequence uint64) {
+	r := &a.rollback
+	r.recorded = max(r.recorded, sequence)
+	if sequence > r.log && !r.recovered && !a.DoubtsAll() {
+		a.DoubtAll()
+	}
+}
+
+// lostSequences exceeds the number of group commits that a rollback can have lost beyond a recorded
+// position.
+const lostSequences = 1 << 32
+
+// NextSequence returns the sequence at which a WAL that was rolled back goes on when its doubt
+// ends. The positions that peers have recorded of the lost part then raise no further doubt.
+func (a *Acceptor) NextSequence() uint64 {
+	return max(a.rollback.log, a.rollback.recorded) + lostSequences
 }
 
 // dropVote discards the acceptor's vote and values, as if it had lost its disk. Its identity
@@ -218,3 +245,10 @@ func (l *Learner) onRecall(m *Message, out *Outbox) {
 		l.ledger.Answer(l.group.Acceptor.Of(m.From), m, out)
 	}
 }
+
+// RecordPositions makes the learner add the acknowledged WAL positions that it hears to those of
+// its node, and answer rollback checks from them too.
+func (l *Learner) RecordPositions(to *group.Positions) { l.ledger.Recorded = to }
+
+// RecordPositions is that of Learner.
+func (p *Proposer) RecordPositions(to *group.Positions) { p.acceptors.Ledger.Recorded = to }

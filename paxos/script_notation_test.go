@@ -23,7 +23,8 @@ func nodeOf(text string) NodeID {
 var flagNames = map[string]uint8{"last": FlagLast, "values": FlagValues, "update": FlagUpdate,
 	"client": FlagClient, "gap": FlagGap, "away": FlagAway, "tail": FlagTail, "plain": FlagPlain,
 	"restarted": wire.FlagRestarted, "new": wire.FlagNew, "doubt": wire.FlagDoubt,
-	"candidate": wire.FlagCandidate}
+	"candidate": wire.FlagCandidate, "recorded": wire.FlagRecorded,
+	"rolled-back": wire.FlagRolledBack}
 
 func parseMessage(line string) (m Message, err error) {
 	words := strings.Fields(line)
@@ -330,21 +331,32 @@ func formatMessage(m *Message) string {
 		field("client=%d token=%d generation=%d sequence=%d: %v", m.Client, m.Token, m.Generation,
 			m.Sequence, m.Status)
 	}
-	names := []string{"last", "values", "update", "client", "gap", "away", "tail", "plain"}
-	if m.Kind == KindPromise || m.Kind == KindReadMark || m.Kind == KindHeartbeat {
-		names[1] = "new"
-		names[2] = "restarted"
-		names[4] = "doubt"
-	}
-	if m.Kind == KindProbed {
-		names[6] = "candidate"
-	}
-	for _, name := range names {
+	for _, name := range flagsOf(m.Kind) {
 		if m.Flags&flagNames[name] != 0 {
 			field("%s", name)
 		}
 	}
 	return b.String()
+}
+
+// flagsOf returns the names that the flags have in a kind of message.
+func flagsOf(kind Kind) []string {
+	names := []string{"last", "values", "update", "client", "gap", "away", "tail", "plain"}
+	if kind == KindPromise || kind == KindReadMark || kind == KindHeartbeat {
+		names[1] = "new"
+		names[2] = "restarted"
+		names[4] = "doubt"
+	}
+	if kind == KindPromise || kind == KindReadMark {
+		names[5] = "rolled-back"
+	}
+	if kind == KindRecall || kind == KindWord {
+		names[1] = "recorded"
+	}
+	if kind == KindProbed {
+		names[6] = "candidate"
+	}
+	return names
 }
 
 func formatHeartbeat(m *Message) string {

@@ -90,6 +90,10 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.members(t, d)
 	case "read":
 		s.read(d)
+	case "wrote":
+		var ms int64
+		d.ScanArgs(t, "began", &ms)
+		s.roles["acceptor "+d.CmdArgs[1].Key].(*Acceptor).NoteWrite(ms * 1e6)
 	case "leadership":
 		s.leadership(d)
 	case "take":
@@ -199,9 +203,7 @@ func (s *script) start(t *testing.T, d *datadriven.TestData) {
 		if s.roles[name] = a; d.HasArg("log") {
 			resumeLog(t, d, a, s.outs[name])
 		}
-		if d.HasArg("doubt") {
-			a.Doubt()
-		}
+		s.findDisk(d, a)
 	case "proposer":
 		p := NewProposer(ProposerConfig{
 			ID: id, Members: g.members, Window: g.window, ValueBytes: g.valueBytes,
@@ -245,6 +247,16 @@ func (s *script) start(t *testing.T, d *datadriven.TestData) {
 		s.roles[name] = l
 	default:
 		d.Fatalf(t, "no role %s", kind)
+	}
+}
+
+// findDisk tells a new acceptor what its start has found out about its disk.
+func (s *script) findDisk(d *datadriven.TestData, a *Acceptor) {
+	if d.HasArg("doubt") {
+		a.Doubt()
+	}
+	if d.HasArg("moved") {
+		a.AwaitPredecessor(s.now)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/internal/group"
 	"wirepaxos/paxos/internal/storage"
 	"wirepaxos/paxos/wal"
 )
@@ -66,6 +67,9 @@ func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.Accepto
 		r.durable.Doubt = old.Doubt()
 		if err == nil && old.Doubt() != nil && hasJoined {
 			r.Doubt()
+			if old.RolledBack() {
+				r.DoubtAll()
+			}
 			c.warnf("%s", doubtWarning(paxos.NodeID(id), old.Doubt()))
 		}
 		return err
@@ -99,15 +103,25 @@ func (n *Node) finishLogs() error {
 		if err := nodeLog.Convert(0); err != nil { // a node with a learner has done so
 			return fmt.Errorf("acceptor %d: %w", nodeLog.Config.Identity.Node, err)
 		}
+		nodeLog.KeepPositions(n.positionsOf(paxos.NodeID(nodeLog.Config.Identity.Node)))
 		nodeLog.Started()
 	}
 	n.planReread()
 	return nil
 }
 
-// sendHeld sends the promises and votes whose WAL records are synced.
+// positionsOf returns the acknowledged WAL positions that a local node has heard.
+func (n *Node) positionsOf(id paxos.NodeID) *group.Positions {
+	return &n.nodes[slices.IndexFunc(n.nodes, func(l *localNode) bool { return l.id == id })].heard
+}
+
+// sendHeld sends the promises and votes whose WAL records are synced, and wakes the acceptors whose
+// reads have waited for a write.
 func (n *Node) sendHeld() (sent int) {
 	for _, r := range n.roles.durableAcceptors {
+		if r.durable.CanAnswer(r.Acceptor) {
+			r.due = 0
+		}
 		if !r.durable.CanRelease() {
 			continue
 		}
@@ -124,6 +138,7 @@ func (n *Node) sendHeld() (sent int) {
 // startWriting wakes the WAL writers that have a group commit to make.
 func (n *Node) startWriting() {
 	for _, l := range n.disk.logs {
+		l.PollPositions(n.now)
 		if l.TakeWakeup(n.now) {
 			n.disk.wakeWriter(l.WAL)
 		}

@@ -134,6 +134,10 @@ var acceptorFaults = []faultKind{{
 	text:   ofRole("hears no leader"),
 	isStep: true, ready: unready,
 }, {
+	holds:  func(s subject) bool { return s.now < s.acceptor().VotesFrom() },
+	text:   ofRole("votes in a second, since its disk may come from a process that still runs"),
+	isStep: true, ready: unready,
+}, {
 	holds:  func(s subject) bool { return s.acceptor().isMember() && s.acceptor().Doubts() },
 	text:   ofRole("may lack its last write, until a leader has recovered the log"),
 	isStep: true, ready: unready, state: health.Doubtful,
@@ -279,6 +283,12 @@ func noVoteWarning(s subject) string {
 
 // doubtWarning is the warning of an acceptor that may lack its last votes.
 func doubtWarning(id paxos.NodeID, cause error) string {
+	if cause == wal.ErrRolledBack {
+		return fmt.Sprintf("acceptor %d: %v. It may lack answered writes, so it does not count "+
+			"for a majority while other voters are missing. No action is needed once the cluster "+
+			"serves; until then start the voters that are down. If their disks are lost for good, "+
+			"`wirepaxos admin trust-log` on this node accepts the loss of those writes", id, cause)
+	}
 	return fmt.Sprintf("acceptor %d: %v. That write may have been answered, so a bare majority "+
 		"with this node may have to wait for another voter. No action is needed once the cluster "+
 		"serves; until then start the voters that are down. If their disks are lost for good, "+

@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/group"
 	"wirepaxos/paxos/internal/storage"
 	"wirepaxos/paxos/wal"
 )
@@ -13,6 +14,8 @@ import (
 type localNode struct {
 	id        paxos.NodeID
 	joinEpoch paxos.Epoch // of its acceptor, and so of its frames
+
+	heard group.Positions // by its proposer and its learner; its log keeps them
 
 	client   *clientRole
 	proposer *proposerRole

@@ -66,6 +66,9 @@ func (n *Node) addAcceptor(c *Config, l *localNode, s *cluster.State) error {
 	n.setJoinEpoch(r)
 	if r.durable != nil {
 		n.roles.durableAcceptors = append(n.roles.durableAcceptors, r)
+		if c.Place != nil {
+			r.durable.TakeOver(c.Now, r.Acceptor, c.Place(s))
+		}
 	}
 	if r.noVoteReason == "" && (r.durable == nil || !r.votedBefore) {
 		r.unmarked, r.early = true, make([]paxos.Message, 0, paxos.MaxNodes)
@@ -107,7 +110,7 @@ func (r *acceptorRole) after(n *Node) (held bool) {
 	}
 	r.durable.Excuse(n.now, r.out)
 	held = r.durable.AfterStep(r.Acceptor, r.out)
-	r.due = min(r.due, r.RewriteDue(n.now))
+	r.due = min(r.due, r.RewriteDue(n.now), r.durable.TendLease(n.now, r.Acceptor))
 	// The lost votes are obsolete once all instances from before the readmission are trimmed.
 	if r.durable.Loss.Pending() && r.Seat() != 0 && r.Low() >= r.Members().From {
 		r.durable.Loss.Resolve(n.now, n.disk.startWrite)

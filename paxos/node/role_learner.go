@@ -57,6 +57,7 @@ func (n *Node) addLearner(c *Config, l *localNode, s *cluster.State) error {
 	}
 	lc.Plain = !lc.TakesAll
 	r := &learnerRole{Learner: paxos.NewLearner(lc, c.Now), member: app.Indifferent{}}
+	r.RecordPositions(&l.heard)
 	if c.Readers != nil {
 		r.reader = c.Readers(l.id)
 	}

@@ -54,6 +54,7 @@ func (n *Node) addProposer(c *Config, l *localNode, s *cluster.State) error {
 		pc.InFlight = c.Sizes.InFlight
 	}
 	r := &proposerRole{Proposer: paxos.NewProposer(pc, c.Now)}
+	r.RecordPositions(&l.heard)
 	if err := firstRounds(r.Proposer, s, c.Sizes.Rounds); err != nil {
 		return fmt.Errorf("proposer %d cannot lead: %w", l.id, err)
 	}

@@ -23,6 +23,7 @@ type disk struct {
 	names     []name // as a running process sees them
 	synced    []name // as they surely are after a crash
 	stepsLeft int    // changes until the power fails; forever: it does not
+	crashes   int
 	isFull    bool
 	copies    bool   // copy-on-write: when full, overwrites fail too
 	isGone    bool   // every operation fails
@@ -221,6 +222,7 @@ func (d *disk) crash(r *random) {
 	}
 	d.synced = slices.Clone(d.names)
 	d.stepsLeft, d.scratches = forever, nil
+	d.crashes++
 }
 
 type openFile struct {

@@ -153,7 +153,7 @@ func (v *server) open(r *bootstrap.Run) error {
 		WriteState: v.writeLater, LogStore: v.logStore, LogWaits: v.writeLog,
 		Scratch: v.disk.scratch, Sizes: v.w.plan.sizes, Memory: v.w.memory.Bytes,
 		Patience: v.w.plan.coalesceNs, Level: paxos.Level{Library: paxos.LibraryLevel},
-		Notice: v.onNotice, Observe: v.observe, Reports: true,
+		Notice: v.onNotice, Observe: v.observe, Reports: true, Place: v.mountPoint,
 	}
 	if v.visit != nil {
 		c.Client = v.visit.spec()

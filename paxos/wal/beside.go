@@ -40,10 +40,10 @@ func (l *Log) hurries() bool {
 	return underLoad || usesReserve || l.creation.retryAt != 0 || ends
 }
 
-// runBeside performs an operation that creates or discards a segment.
+// runBeside performs an operation that creates or discards a segment, or writes the note.
 func (w *Writer) runBeside(op Op) {
 	var err error
-	if op.discard {
+	if op.discard || op.note {
 		err = op.Do(w.store)
 	} else {
 		err = w.create(op)

@@ -37,8 +37,17 @@ type endRecord struct {
 	log      uint64
 	sequence uint64 // this group commit was on disk
 	segment  uint32 // in which the log went on
-	doubt    bool   // a start has cut a group commit that may have been acknowledged
+	doubt    doubt
 }
+
+// doubt says which acknowledged votes a log may lack.
+type doubt uint8
+
+const (
+	noDoubt    doubt = iota
+	lastWrite        // a start has cut a group commit that may have been acknowledged
+	rolledBack       // see Log.MarkRolledBack
+)
 
 func (e *endRecord) put(b []byte) {
 	clear(b)
@@ -46,9 +55,7 @@ func (e *endRecord) put(b []byte) {
 	le.PutUint64(b[offEndLog:], e.log)
 	le.PutUint64(b[offEndSequence:], e.sequence)
 	le.PutUint32(b[offEndSegment:], e.segment)
-	if e.doubt {
-		b[offEndDoubt] = 1
-	}
+	b[offEndDoubt] = byte(e.doubt)
 	le.PutUint32(b[offEndCheck:], crc32c.Update(endMagic, b[offEndLog:endSize]))
 }
 
@@ -60,13 +67,13 @@ func decodeEnd(b []byte, log uint64) endRecord {
 	}
 	if len(b) < endSize || le.Uint32(b) != endMagic ||
 		le.Uint32(b[offEndCheck:]) != crc32c.Update(endMagic, b[offEndLog:endSize]) {
-		return endRecord{doubt: true}
+		return endRecord{doubt: lastWrite}
 	}
 	if le.Uint64(b[offEndLog:]) != log {
 		return endRecord{}
 	}
 	return endRecord{log, le.Uint64(b[offEndSequence:]), le.Uint32(b[offEndSegment:]),
-		b[offEndDoubt] != 0}
+		doubt(b[offEndDoubt])}
 }
 
 func (r *Recovery) readEnd(log uint64) error {
@@ -75,9 +82,9 @@ func (r *Recovery) readEnd(log uint64) error {
 		return nil
 	}
 	b, err := s.ReadEnd()
-	r.end = decodeEnd(b, log)
+	r.end, r.note = decodeEnd(b, log), decodeNote(b, log)
 	if sys.IsBadBlock(err) {
-		r.end, err = endRecord{doubt: true}, nil
+		r.end, err = endRecord{doubt: lastWrite}, nil
 	}
 	return err
 }
@@ -107,15 +114,18 @@ func readRemnant(block []byte, at place) (remnant, bool) {
 
 func isZero(b []byte) bool { return bytes.Count(b, []byte{0}) == len(b) }
 
+// reached returns the latest group commit that the end record or the note names.
+func (r *Recovery) reached() uint64 { return max(r.end.sequence, r.note.sequence) }
+
 // checkEnd returns a DamageError if group commits behind the newest one may have been confirmed,
 // and nothing bounds them. Otherwise it sets r.doubt if one of them may have been acknowledged.
 func (r *Recovery) checkEnd(all []*groupCommit) error {
 	newest := r.newest()
 	next := newest.end()
 	switch {
-	case newest.sequence < r.end.sequence && r.end.segment != next.segment:
-		return r.damage(place{segment: r.end.segment}, r.end.sequence)
-	case newest.sequence < r.end.sequence, r.unusable[next], r.tornIsUnread(next):
+	case newest.sequence < r.reached() && r.end.segment != next.segment:
+		return r.damage(place{segment: r.end.segment}, r.reached())
+	case newest.sequence < r.reached(), r.unusable[next], r.tornIsUnread(next):
 		return r.damage(next, newest.sequence+1)
 	}
 	if r.isTruncated(next) {
@@ -130,10 +140,12 @@ func (r *Recovery) checkEnd(all []*groupCommit) error {
 	isLater := rest.log == newest.log && rest.sequence > newest.sequence
 	remains = remains && (rest.previousCheck == newest.check || isLater)
 	tornVotes := r.torn != nil && (r.torn.length > 0 || r.torn.previousSequence != newest.sequence)
-	if remains || tornVotes {
+	if r.RolledBack() {
+		r.doubt = ErrRolledBack
+	} else if remains || tornVotes {
 		r.doubt = fmt.Errorf("the last write to %s, at offset %d, is torn or damaged",
 			nameOf(r.store, int(next.segment)), next.offset())
-	} else if r.end.doubt {
+	} else if r.end.doubt != noDoubt {
 		r.doubt = errors.New("an earlier start has cut a torn or damaged write from the log, or " +
 			"the log's end record is damaged")
 	}
@@ -182,6 +194,24 @@ func (r *Recovery) unseenSegment(all []*groupCommit) uint32 {
 // restarts, until Log.EndDoubt.
 func (r *Recovery) Doubt() error { return r.doubt }
 
+// ErrRolledBack is the doubt of a log for which MarkRolledBack was called.
+var ErrRolledBack = errors.New("its log is older than another node has recorded, as after a " +
+	"restore from a backup")
+
+// RolledBack reports whether the doubt is ErrRolledBack.
+func (r *Recovery) RolledBack() bool { return r.end.doubt == rolledBack }
+
+// MarkRolledBack begins a doubt about any number of votes. It is on disk before the records that
+// are appended from now on.
+func (l *Log) MarkRolledBack() {
+	l.input.trusted.Store(0)
+	l.asked.doubt.Store(true)
+}
+
+// SkipTo makes the records that are appended from now on go to group commits with at least this
+// sequence. A log of version 1 ignores it.
+func (l *Log) SkipTo(sequence uint64) { l.input.skipTo.Store(sequence) }
+
 // EndDoubt says that the votes which Recovery.Doubt is about no longer matter. The doubt ends on
 // disk after its reason has: the records and the low watermark that were appended so far.
 func (l *Log) EndDoubt() { l.input.trusted.Store(l.head + 1) }
@@ -215,19 +245,29 @@ func (l *Log) nextEnd() endRecord {
 // endIsDue reports whether the end record has to be written. No group commit is written until then:
 // it might go to a segment that the record does not name, or overwrite the only trace of a doubt.
 func (l *Log) endIsDue() bool {
-	return l.end.kept && l.end.want.log != 0 && l.nextEnd() != l.end.written && l.Shared()
+	lastNote := l.note.dueAt != 0 && l.asked.close.Load()
+	return l.keepsEnd() && (l.nextEnd() != l.end.written || lastNote)
 }
+
+// keepsEnd reports whether the log has an end record.
+func (l *Log) keepsEnd() bool { return l.end.kept && l.end.want.log != 0 && l.Shared() }
 
 // endOp returns the operation that writes it.
 func (l *Log) endOp() Op {
-	e := l.nextEnd()
-	e.put(l.end.buf[:])
+	l.putEnd(l.nextEnd())
 	return Op{end: l.end.buf[:]}
+}
+
+// putEnd composes the block of an end record and the note.
+func (l *Log) putEnd(e endRecord) {
+	e.put(l.end.buf[:])
+	l.note.want.put(l.end.buf[endSize:], l.id)
+	l.note.dueAt = 0
 }
 
 // settles reports whether a next group commit that has the records below a position ends a doubt.
 func (l *Log) settles(position uint64) bool {
-	return l.end.want.doubt && l.end.trusted != 0 && position+1 >= l.end.trusted
+	return l.end.want.doubt != noDoubt && l.end.trusted != 0 && position+1 >= l.end.trusted
 }
 
 // finishEnd notes the outcome of a write of the end record.
@@ -236,5 +276,6 @@ func (l *Log) finishEnd(now int64, err error) {
 		l.end.written, l.end.retryAt = decodeEnd(l.end.buf[:], l.id), 0
 	} else {
 		l.end.retryAt = now + writeAgainNs
+		l.note.dueAt = l.end.retryAt
 	}
 }

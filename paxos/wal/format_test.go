@@ -36,6 +36,8 @@ func TestFormatPage(t *testing.T) {
 		{"data", paxos.RecordOverhead},
 		{"end magic", 0}, {"end check", offEndCheck}, {"end log", offEndLog},
 		{"end sequence", offEndSequence}, {"end segment", offEndSegment}, {"doubt", offEndDoubt},
+		{"note check", offNoteCheck}, {"note length", offNoteLength}, {"note log", offNoteLog},
+		{"note sequence", offNoteSequence}, {"place", offNotePlace}, {"positions", noteHeaderSize},
 		{"piece length", 0}, {"piece check", 4}, {"piece", chunkHeader},
 		{"checkpoint magic", 0}, {"checkpoint version", offStateVersion}, {"position", offPosition},
 		{"values", offValues}, {"hash", offHash}, {"generation", offGeneration},

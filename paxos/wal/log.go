@@ -92,11 +92,14 @@ type Log struct {
 	progress progress
 	usage    usage
 
+	positions mailbox // see NotePositions
+
 	// These belong to the writer.
 	next     header // of the next group commit; at and previous are its place and the one before
 	op       Op     // the last that Next returned
 	write    write
 	end      endState
+	note     noteState
 	tail     tail
 	creation creation
 	stalls   func() // test hook; may be nil
@@ -118,12 +121,16 @@ type input struct {
 	saved      atomic.Uint64 // see NoteSaved
 	covered    atomic.Uint64 // see NoteCheckpoint
 	trusted    atomic.Uint64 // 1 + the position at EndDoubt; 0: it was not called
+	skipTo     atomic.Uint64 // see SkipTo
+	place      atomic.Uint64 // see NotePlace
 }
 
 // requests are what the writer is asked to do besides group commits.
 type requests struct {
 	rotate atomic.Bool // see Rotate; the writer clears it
 	shrink atomic.Bool // see Shrink; likewise
+	doubt  atomic.Bool // see MarkRolledBack; likewise
+	probe  atomic.Bool // see Probe; likewise
 	pause  atomic.Bool // see Paused
 	close  atomic.Bool // see Close
 	end    atomic.Bool // see End
@@ -135,6 +142,7 @@ type progress struct {
 	written atomic.Uint64 // everything below is on disk
 	newest  atomic.Uint64 // the last group commit with the acceptor's records that is on disk
 	resumes atomic.Int64  // when the pause ends: see Config.PauseNs
+	wroteAt atomic.Int64  // see WroteAt
 	total   atomic.Int64  // bytes of all group commits of this run
 	shared  atomic.Bool   // a group commit of version 2 is on disk
 	running atomic.Bool   // an operation is under way; changes under the lock
@@ -180,6 +188,8 @@ func newLog(s Store, c Config, id uint64) *Log {
 	l := &Log{cfg: c, id: id, ring: c.Buffers.Bytes(c.Memory)}
 	_, l.discards = s.(spaceStore)
 	_, l.end.kept = s.(endStore)
+	l.positions.init()
+	l.note.want.positions = make([]byte, 0, MaxPositionBytes)
 	l.rewrite.dueAt = minRewriteSegments * int64(c.Segment)
 	l.meter.times = hdrhistogram.New(1e3, longestNs, 2)
 	return l
@@ -271,7 +281,7 @@ func (l *Log) End() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.asked.end.Store(true)
-	return !l.progress.running.Load() && !l.isBusy()
+	return !l.progress.running.Load() && !l.isBusy() && !l.note.writing.Load()
 }
 
 // minRewriteSegments is the number of segments that a log may use without being rewritten.
@@ -330,6 +340,7 @@ type Op struct {
 	data    []byte // write a group commit
 	discard bool   // discard the segment
 	end     []byte // write the end record
+	note    bool   // only its note changes, and group commits need not wait
 	beside  bool   // group commits go on meanwhile: see Writer.runBeside
 
 	partial       bool  // only take a step towards the creation

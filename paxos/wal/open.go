@@ -82,7 +82,10 @@ func (r *Recovery) Log() *Log {
 	}
 	l.tail.shadow = l.tail.shadow || r.doubt != nil // so that the next start does not find it again
 	l.end.want = endRecord{log: l.id, sequence: max(r.end.sequence, r.segmentBegan),
-		segment: newest.at.segment, doubt: r.doubt != nil}
+		segment: newest.at.segment}
+	if r.doubt != nil {
+		l.end.want.doubt = max(lastWrite, r.end.doubt)
+	}
 	l.next.made = r.lastSegment()
 	for n := uint32(1); n <= l.next.made; n++ {
 		if !slices.Contains(r.made, int(n)) {
@@ -106,7 +109,7 @@ func (r *Recovery) Reset(state paxos.LogState) (*Log, error) {
 	last := r.lastSegment()
 	unseen := uint64(last) * uint64(r.cfg.Segment/BlockSize)
 	l.next = header{log: l.id, identity: r.cfg.Identity, version: version2, state: state,
-		sequence: max(r.latest.sequence, r.end.sequence) + unseen + 1, saved: r.Saved()}
+		sequence: max(r.latest.sequence, r.reached()) + unseen + 1, saved: r.Saved()}
 	if err := l.create(r.store, r.made, last); err != nil {
 		return nil, err
 	}
@@ -128,6 +131,10 @@ func (r *Recovery) Reset(state paxos.LogState) (*Log, error) {
 func (r *Recovery) open(oldest uint64) *Log {
 	l := newLog(r.store, r.cfg, r.latest.log)
 	l.end.written = r.end
+	l.note.want.sequence = r.note.sequence
+	l.note.want.place = r.note.place
+	l.NotePlace(r.note.place)
+	l.note.want.positions = append(l.note.want.positions, r.note.positions...)
 	l.progress.shared.Store(r.Shared())
 	l.input.saved.Store(uint64(r.Saved()))
 	for _, s := range r.found {

@@ -68,6 +68,7 @@ type Recovery struct {
 	lengths      map[uint32]uint32 // in blocks, of the segments that are too short
 	remnants     map[place]remnant
 	end          endRecord
+	note         note
 	doubt        error
 	segmentBegan uint64 // the first intact group commit in the segment of the newest one
 }

@@ -36,15 +36,25 @@ type write struct {
 // free a segment. So while no segment is free, the last block of the current one is kept for a
 // group commit that frees one.
 func (l *Log) Next(now int64) (op Op, ok bool) {
-	switch {
-	case l.stopped() || l.progress.running.Load():
+	if l.stopped() || l.progress.running.Load() {
 		return Op{}, false
+	}
+	l.loadNote(now)
+	switch {
 	case l.write.againAt != 0 || l.endIsDue():
 		return l.unblock(now)
+	case now >= l.noteAt():
+		l.op = l.noteOp()
+		return l.op, l.begin(now)
 	case l.awaitsSpace():
 		return Op{}, false
 	}
 	appended, frees := l.load()
+	if l.asked.doubt.Load() { // after load, so that no later record overtakes it
+		l.asked.doubt.Store(false)
+		l.end.want.doubt = rolledBack
+		return l.Next(now)
+	}
 	waits := appended != l.taken() && (l.isUrgent() || now >= l.PauseEnds())
 	needs := l.needsSegment()
 	frees = frees && (l.rest() > 0 || len(l.free) > 0)
@@ -88,6 +98,8 @@ func (l *Log) unblock(now int64) (op Op, ok bool) {
 		return Op{}, false
 	case l.write.againAt != 0:
 		l.op = l.write.op
+	case l.note.writing.Load(): // to the same block
+		return Op{}, false
 	default:
 		l.op = l.endOp()
 	}
@@ -105,6 +117,9 @@ func (l *Log) load() (appended uint64, frees bool) {
 	superseded := l.input.superseded.Load()
 	l.stall()
 	appended = l.input.appended.Load()
+	if l.next.version == version2 {
+		l.next.sequence = max(l.next.sequence, l.input.skipTo.Load())
+	}
 	l.stall()
 	l.next.state.Low = paxos.Instance(l.input.lowest.Load())
 	l.stall()
@@ -135,6 +150,11 @@ func (l *Log) begin(now int64) bool {
 	defer l.mu.Unlock()
 	if l.asked.end.Load() {
 		return false
+	}
+	if l.op.note {
+		l.note.began = now
+		l.note.writing.Store(true)
+		return true
 	}
 	if l.op.beside {
 		l.progress.busySince.Store(now)
@@ -173,6 +193,21 @@ func (l *Log) Done(now int64, err error) { l.Finish(l.op, now, err) }
 func (l *Log) Finish(op Op, now int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if op.note {
+		l.finishNote(now, err)
+	} else {
+		l.finishOp(op, now, err)
+	}
+	if l.meter.stats.Failed != "" {
+		l.usage.maxBytes.Store(0)
+		l.usage.refuses.Store(true)
+	} else if !op.note {
+		l.publish()
+	}
+}
+
+// finishOp is Finish for any operation but a write of the note.
+func (l *Log) finishOp(op Op, now int64, err error) {
 	l.count(&op, now, err)
 	switch {
 	case op.end != nil:
@@ -187,16 +222,13 @@ func (l *Log) Finish(op Op, now int64, err error) {
 	default:
 		l.finishWrite(now, err)
 	}
-	if isFull(err) && (op.data != nil || op.end != nil) {
-		l.Shrink()
+	if op.data != nil || op.end != nil {
+		l.noteWrite(l.meter.since, err)
+		if isFull(err) {
+			l.Shrink()
+		}
 	}
 	l.leave(&op)
-	if l.meter.stats.Failed != "" {
-		l.usage.maxBytes.Store(0)
-		l.usage.refuses.Store(true)
-		return
-	}
-	l.publish()
 }
 
 // finishWrite notes the outcome of a group commit.
@@ -234,7 +266,9 @@ func (l *Log) advance(w *write) {
 	if h.at.block == 0 {
 		l.end.want = endRecord{l.id, h.sequence, h.at.segment, l.end.want.doubt}
 	}
-	l.end.want.doubt = l.end.want.doubt && !w.settles
+	if w.settles {
+		l.end.want.doubt = noDoubt
+	}
 	l.progress.written.Store(w.end)
 	l.meter.stats.Records = w.records
 	l.progress.total.Add(int64(len(w.op.data)))
@@ -286,6 +320,8 @@ func (l *Log) IdleAt() int64 {
 	switch {
 	case l.stopped() || l.progress.running.Load():
 		return at
+	case l.write.againAt == 0 && l.endIsDue() && l.note.writing.Load():
+		return at
 	case l.write.againAt != 0 || l.endIsDue():
 		return l.blockedUntil()
 	case l.pauses():
@@ -293,6 +329,7 @@ func (l *Log) IdleAt() int64 {
 	case l.tail.unclosed && !l.starved() && l.input.appended.Load() == l.taken():
 		at = l.tail.closeAt
 	}
+	at = min(at, l.noteAt())
 	if l.needsSegment() && !l.isBusy() {
 		return min(at, l.creation.retryAt)
 	}

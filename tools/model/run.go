@@ -84,6 +84,14 @@ var runs = []run{
 	breaks("founding", "NODES=2 WIPES=2", "PIN_UNCONFIRMED"),
 	breaks("founding", "NODES=2 WIPES=2", "BEGIN_ALONE"),
 	breaks("founding", "NODES=2 WIPES=2", "NEVER_DONE"),
+
+	holds("restore", "ACCEPTORS=3 BALLOTS=3", ""),
+	holds("restore", "ACCEPTORS=5 BALLOTS=2", ""),
+	breaks("restore", "ACCEPTORS=3 BALLOTS=2", "COUNT_RESTORED"),
+	breaks("restore", "ACCEPTORS=5 BALLOTS=2", "ONE_MORE"),
+	breaks("restore", "ACCEPTORS=3 BALLOTS=2", "ANY_LEADER"),
+	breaks("restore", "ACCEPTORS=3 BALLOTS=2", "ANY_PREPARE"),
+	breaks("restore", "ACCEPTORS=3 BALLOTS=2", "NEVER_DONE"),
 }
 
 // largeRuns take minutes.

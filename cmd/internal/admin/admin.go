@@ -55,8 +55,8 @@ func newAdminTrust() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "trust-log [SOCKET]",
 		Short: "Go on without a node that may have the last write",
-		Long: `Makes a node trust its log after a torn or damaged last write. This can lose an
-answered write. Run it on that node, and only if the cluster waits for nodes
+		Long: `Makes a node trust its log after a damaged last write or a restore. This can lose
+answered writes. Run it on that node, and only if the cluster waits for nodes
 whose disks are lost for good. If you can, start one of those with its disk
 instead: then nothing is lost (RUNBOOK.md, "A doubtful last write").` + usage.More +
 			`A node that starts with such a write cannot tell whether it was answered. If

@@ -13,6 +13,7 @@ import (
 // ledger records their acknowledged WAL positions for the rollback check (PROTOCOL.md, W5).
 type Ledger struct {
 	Durable   bool
+	Recorded  *Positions // of the node; may be nil
 	joinEpoch [wire.MaxAcceptors]wire.Epoch
 	first     [wire.MaxAcceptors]wire.Incarnation
 	acked     [wire.MaxAcceptors]ackedPositions
@@ -62,7 +63,9 @@ func (v *Ledger) Admit(k int, m *wire.Message, restarted *uint64) bool {
 	if v.Durable {
 		// A message without a position did not wait for the disk.
 		if wire.WALPosition(m) != 0 {
-			v.acked[k].add(WALPosition{m.FromSeat, wire.WALPosition(m)}, m.FromIncarnation)
+			w := WALPosition{m.FromSeat, wire.WALPosition(m)}
+			v.acked[k].add(w, m.FromIncarnation)
+			v.Recorded.add(m.From, w, m.FromIncarnation)
 		}
 		return true
 	}
@@ -85,7 +88,13 @@ func (v *Ledger) Answer(k int, m *wire.Message, out *outbox.Outbox) {
 	wire.SetRecaller(w, m.FromIncarnation)
 	if k >= 0 {
 		heard := v.acked[k].without(m.FromIncarnation)
-		w.Flags, w.Generation = wire.FlagLast, uint32(heard.JoinEpoch)
+		w.Flags = wire.FlagLast
+		recorded := v.Recorded.without(m.From, m.FromIncarnation)
+		if m.Flags&wire.FlagRecorded != 0 && recorded.IsAfter(heard) {
+			heard = recorded
+			w.Flags |= wire.FlagRecorded
+		}
+		w.Generation = uint32(heard.JoinEpoch)
 		wire.SetWALPosition(w, heard.Sequence)
 	}
 }

@@ -21,9 +21,11 @@ type promise struct {
 	pages int           // pages received since the last Prepare
 	done  bool          // all pages have arrived
 	doubt bool          // a page had FlagDoubt
-	keeps bool          // the acceptor has answered a heartbeat, so it keeps the replicated clock
-	early [maxExtraPrepares + 1]pageRange
-	n     int // length of early
+
+	rolledBack bool // it had FlagRolledBack too
+	keeps      bool // the acceptor has answered a heartbeat, so it keeps the replicated clock
+	early      [maxExtraPrepares + 1]pageRange
+	n          int // length of early
 
 	high   wire.Instance    // nothing is accepted at or above; valid once done
 	leader wire.Ballot      // the last leader that the acceptor has answered
@@ -160,6 +162,7 @@ func (rc *Recovery) TakePage(now wire.Time, k int, m *wire.Message,
 		return false, false, true
 	}
 	r.doubt, r.start = doubts, m.FromIncarnation
+	r.rolledBack = doubts && (r.rolledBack || m.Flags&wire.FlagRolledBack != 0)
 	if r.done || m.Until < r.next {
 		return false, false, true
 	}

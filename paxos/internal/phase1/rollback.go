@@ -48,21 +48,29 @@ func (rc *Recovery) Remembers(out *outbox.Outbox) bool {
 // that has lost its votes: going on without them is an operator's decision.
 func (rc *Recovery) AwaitsVoters(now wire.Time) bool {
 	g, low := rc.group, rc.window.Low()
-	var missing, refusing, doubtful wire.NodeSet
+	var missing, refusing, doubtful, rolledBack wire.NodeSet
 	for k, id := range g.Acceptors {
 		r, a := &rc.promises[k], &rc.acceptors.Of[k]
 		missing = wire.With(missing, id, g.NodesFrom(low).Has(id) && !r.done)
 		refusing = wire.With(refusing, id, a.Incarnation != 0 && a.JoinEpoch == 0)
 		doubtful = wire.With(doubtful, id, r.done && r.doubt)
+		rolledBack = wire.With(rolledBack, id, r.done && r.rolledBack)
 	}
-	rc.Doubt = group.Doubt{Doubtful: doubtful, Missing: missing}
-	if g.MayHide(low, rc.Doubt) &&
-		g.MayHide(low, group.Doubt{Doubtful: doubtful, Missing: missing &^ rc.excused(missing)}) {
+	rc.Doubt = group.Doubt{Doubtful: doubtful, RolledBack: rolledBack, Missing: missing}
+	if g.MayHide(low, rc.Doubt) && !rc.isWitness() {
 		rc.Restart.Missing = 0
 		return true
 	}
 	rc.Doubt.Missing = 0
 	return rc.Restart.Waits(now, group.RestartWait(g.Lease), missing&^refusing)
+}
+
+// isWitness reports whether the proposer knows enough of the missing voters to end the wait for a
+// doubt (E5). A log that was rolled back may hide whole terms from it.
+func (rc *Recovery) isWitness() bool {
+	rest := rc.Doubt
+	rest.Missing &^= rc.excused(rest.Missing)
+	return rest.RolledBack == 0 && !rc.group.MayHide(rc.window.Low(), rest)
 }
 
 // YieldsTurn reports whether a wait for a doubt has lasted so long that another proposer should

@@ -1,6 +1,6 @@
 // Package reads tells when a learner's state may be read.
 //
-// Reads are linearizable by a read index, without a leader, lease or clock (Charapko, Ailijiang,
+// Reads are linearizable by a read index, without a leader or its lease (Charapko, Ailijiang,
 // Demirbas, "Linearizable Quorum Reads in Paxos", HotStorage 2019). The learner asks all acceptors
 // for their high watermark. Once a quorum has answered, the highest answer is the read index of all
 // reads that waited for that request. They may run when everything below it is delivered.
@@ -28,6 +28,7 @@ type Index struct {
 	epoch      wire.Epoch                    // of the membership that was asked
 	joinEpochs [wire.MaxAcceptors]wire.Epoch // of the acceptors that answered; 0: no answer
 	doubtful   wire.NodeSet                  // those whose answer had FlagDoubt
+	rolledBack wire.NodeSet                  // likewise for FlagRolledBack
 	high       wire.Instance                 // the highest answer
 	due        wire.Time                     // when to ask again
 	wait       wire.Time                     // the next retry interval
@@ -92,6 +93,7 @@ func (r *Index) begin(now wire.Time, out *outbox.Outbox) {
 	r.early = !r.restart.Over()
 	r.unsure = false
 	r.doubtful = 0
+	r.rolledBack = 0
 	r.asking = true
 	r.wanted = false
 	r.epoch = r.group.Membership.Epoch
@@ -128,6 +130,7 @@ func (r *Index) Count(k int, m *wire.Message) {
 	r.joinEpochs[k] = max(r.joinEpochs[k], m.FromSeat)
 	r.restart.Note(m)
 	r.doubtful = wire.With(r.doubtful, m.From, m.Flags&wire.FlagDoubt != 0)
+	r.rolledBack = wire.With(r.rolledBack, m.From, m.Flags&wire.FlagRolledBack != 0)
 	if r.early && m.Flags&wire.FlagRestarted != 0 {
 		r.unsure = true
 	}
@@ -198,7 +201,8 @@ func (r *Index) awaitsVoters(now wire.Time) bool {
 			missing |= wire.SetOf(id)
 		}
 	}
-	return g.MayHide(r.window.Next(), group.Doubt{Doubtful: r.doubtful, Missing: missing}) ||
+	doubt := group.Doubt{Doubtful: r.doubtful, RolledBack: r.rolledBack, Missing: missing}
+	return g.MayHide(r.window.Next(), doubt) ||
 		r.restart.Waits(now, 2*group.RestartWait(g.Lease), missing)
 }
 

@@ -3,6 +3,7 @@ package storage
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/wal"
 )
 
 // AcceptorLog is an acceptor's side of the node's log, with the promises and votes that wait for
@@ -15,14 +16,16 @@ type AcceptorLog struct {
 	Held      *paxos.Held
 	rewriting bool   // a compaction is in progress
 	position  uint64 // behind the acceptor's last record
+	lease     leaseState
 
 	// A write that takes between these two times is slow. After that the disk counts as hung.
 	SlowAfter, HungAfter paxos.Time
 }
 
-// BeforeStep tells the acceptor how much it may append.
+// BeforeStep tells the acceptor how much it may append, and of the latest write.
 func (d *AcceptorLog) BeforeStep(a *paxos.Acceptor, out *paxos.Outbox) {
 	out.Room = d.WAL.Room()
+	d.tellWrite(a)
 	if d.rewriting {
 		a.LimitRewrite(d.WAL.RewriteRoom())
 	}
@@ -31,6 +34,7 @@ func (d *AcceptorLog) BeforeStep(a *paxos.Acceptor, out *paxos.Outbox) {
 // AfterStep appends the records of a step, and holds out.After until they are synced. It reports
 // false if nothing waits for the disk: the caller then sends out.After at once.
 func (d *AcceptorLog) AfterStep(a *paxos.Acceptor, out *paxos.Outbox) (held bool) {
+	d.followRollback(a)
 	d.append(out.Log, a.Low())
 	if len(out.Log) > 0 {
 		d.position = d.WAL.Appended()
@@ -52,6 +56,18 @@ func (d *AcceptorLog) AfterStep(a *paxos.Acceptor, out *paxos.Outbox) (held bool
 	}
 	d.Held.Hold(out.After, d.position)
 	return true
+}
+
+// followRollback tells the log when the acceptor has found it rolled back, and when that doubt has
+// ended (W6).
+func (d *AcceptorLog) followRollback(a *paxos.Acceptor) {
+	switch marked := d.Doubt == wal.ErrRolledBack; {
+	case a.DoubtsAll() && !marked:
+		d.WAL.MarkRolledBack()
+		d.Doubt, d.dirty = wal.ErrRolledBack, true
+	case marked && !a.DoubtsAll():
+		d.WAL.SkipTo(a.NextSequence())
+	}
 }
 
 // Excuse tells the leader at once that the answer to its heartbeat waits for a slow write. Another

@@ -19,6 +19,7 @@ type NodeLog struct {
 	Unread    *Unread // nil: the start could read everything
 
 	space     space
+	keeper    positionKeeper
 	wasPaused bool // see IsHeld
 	surplus   int  // see PollSurplus
 

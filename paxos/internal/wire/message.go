@@ -280,6 +280,12 @@ const FlagCandidate = FlagTail
 // PROTOCOL.md, "A doubtful log".
 const FlagDoubt = FlagGap
 
+// The flags of a WAL that ends before a recorded position. PROTOCOL.md, W6.
+const (
+	FlagRecorded   = FlagValues // Recall: such an answer is welcome. Word: it is from the disk
+	FlagRolledBack = FlagAway   // Promise, ReadMark, with FlagDoubt: the WAL may lack any vote
+)
+
 // Message.Sequence and Message.Token mean different things in different kinds. Each meaning has an
 // accessor here, except the sequence of a client's value, which the field is named for.
 

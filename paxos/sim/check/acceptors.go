@@ -145,7 +145,7 @@ func (c *acceptors) onSent(a *Actor, m *paxos.Message) {
 	if a.Role != cluster.Acceptor {
 		return
 	}
-	if m.Kind == paxos.KindPreempted &&
+	if m.Kind == paxos.KindPreempted && !a.RolledBack &&
 		(m.Promised < m.Ballot || m.Promised == m.Ballot && !c.reused[m.Ballot]) {
 		c.suite.Fail("preempted", "%v refuses ballot %v because it promised %v, which is no higher",
 			a, m.Ballot, m.Promised)

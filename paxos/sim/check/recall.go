@@ -49,7 +49,8 @@ func (c *recall) onStep(a *Actor, in []paxos.Message) {
 		}
 		r.answered |= paxos.SetOf(m.From)
 		joinEpoch := paxos.Epoch(m.Generation)
-		if joinEpoch > r.joinEpoch || joinEpoch == r.joinEpoch && m.Sequence > a.Logged {
+		isLater := m.Sequence > a.Logged && m.Flags&paxos.FlagValues == 0 // else it is recorded: W6
+		if joinEpoch > r.joinEpoch || (joinEpoch == r.joinEpoch && isLater) {
 			r.provedBy = m.From
 		}
 	}
