@@ -1,0 +1,47 @@
+package sim
+
+import "testing"
+
+// Histories that test one rule each. The generator draws them too seldom.
+
+// runHistory runs steps on the clusters of a few seeds, most of which have three members.
+func runHistory(t *testing.T, steps []step) {
+	t.Parallel()
+	for seed := range uint64(3) {
+		r := Run(Config{Seed: 1 + seed, Profile: ordinaryProfile(t), steps: &steps})
+		if r.Violation != nil {
+			t.Errorf("seed %d: %v", 1+seed, r.Violation)
+		} else if !has(r.Features, insidePromise) {
+			t.Errorf("seed %d was not judged: %v", 1+seed, r.Features)
+		}
+	}
+}
+
+// The highest ballot matters only if two acceptors report different values for an instance (L2).
+// Here node 1 has voted alone for its own values, and the others have chosen different ones. Those
+// two then restart or stay down, so nobody knows what is chosen.
+func TestLeaderChoosesBetweenTwoValues(t *testing.T) {
+	runHistory(t, []step{
+		{verb: handOver, member: 1},
+		{afterMs: 1000, verb: isolate, at: 0},
+		{verb: burstLoad, at: 0},
+		{verb: burstLoad, at: 1},
+		{afterMs: 2000, verb: killProcess, at: 1},
+		{verb: killProcess, at: 2},
+		{verb: repairLinks, at: 0},
+		{verb: startProcess, at: 2},
+		{verb: keepQuiet}})
+}
+
+// A machine was replaced while it was cut off, so it still takes itself for a voter. It yields only
+// because its peers have stopped listening to it (B2).
+func TestReplacedMachineHasNoListeners(t *testing.T) {
+	runHistory(t, []step{
+		{verb: handOver, member: 1},
+		{afterMs: 1000, verb: isolate, at: 1},
+		{verb: moveName, at: 5, member: 2},
+		{verb: startEmpty, at: 5, member: 2},
+		{afterMs: 5000, verb: repairLinks, at: 1},
+		{afterMs: 8000, verb: killProcess, at: 5},
+		{verb: keepQuiet}})
+}
