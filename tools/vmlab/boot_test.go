@@ -146,6 +146,25 @@ func TestKVMMark(t *testing.T) {
 	}
 }
 
+// KVM gets the blame only if the same guest boots without it.
+func TestOnlyKVMIsBlamed(t *testing.T) {
+	defer func(own func() bool) { hasKVM = own }(hasKVM)
+	hasKVM = func() bool { return true }
+	for body, isBlamed := range map[string]bool{
+		`[ $accel = kvm ] && exit 1; ` + allWell:    true,
+		`echo "could not load PC BIOS" >&2; exit 1`: false,
+	} {
+		k, _ := fakeKit(t, body)
+		file := filepath.Join(t.TempDir(), "mark")
+		o := &options{accel: "auto", timeout: time.Minute}
+		m := &machine{kit: k, image: "none", folder: t.TempDir()}
+		err := o.boot(t.Context(), m, newReport(t.Logf, twoSteps, false), file)
+		if isMarked(file) != isBlamed || (err == nil) != isBlamed {
+			t.Errorf("%s: marked %t, %v", body, isMarked(file), err)
+		}
+	}
+}
+
 func TestFirstStepIsOnTheCommandLine(t *testing.T) {
 	for line, want := range map[string]int{"": 0, "quiet vmlab.first=3 panic=-1\n": 3,
 		"vmlab.first=x": 0, "vmlab.first=-2": 0, "xvmlab.first=3": 0} {

@@ -32,7 +32,7 @@ type kit struct {
 }
 
 // kitForm is increased when the files of a kit change, so that older kits are replaced.
-const kitForm = 2
+const kitForm = 3
 
 // minKernel is the first kernel whose virtio_net and igb have zero-copy in both directions.
 var minKernel = [2]int{6, 14}

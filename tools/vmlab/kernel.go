@@ -56,13 +56,12 @@ func (l *lab) newestKernel(ctx context.Context, a *debian.Apt, suite string) (st
 
 var packageURI = regexp.MustCompile(`(?m)^'[^']+' (\S+\.deb) (\d+) `)
 
-// download fetches the kernel and QEMU with its missing libraries, and returns the files.
+// download fetches the kernel, and QEMU with all that it depends on, and returns the files. No
+// package counts as installed, so a kit needs none of the machine's, not even its libc.
 func (l *lab) download(ctx context.Context, a *debian.Apt, kernel []string,
 	say func(string, ...any)) ([]string, error) {
-	install := []string{"-qq", "-y", "--reinstall", "install", "qemu-system-x86"}
-	if l.newQEMU { // nothing counts as installed, so libc comes along
-		install = append(install, "-o", "Dir::State::status=/dev/null")
-	}
+	install := []string{"-qq", "-y", "-o", "Dir::State::status=/dev/null",
+		"install", "qemu-system-x86"}
 	total := 0.0
 	lists := [][]string{
 		append([]string{"--print-uris"}, install...),

@@ -6,8 +6,8 @@ import (
 )
 
 // hasKVM reports whether this process may use KVM. It may still fail to start, for example when
-// nested.
-func hasKVM() bool {
+// nested. Tests replace it.
+var hasKVM = func() bool {
 	f, err := os.OpenFile("/dev/kvm", os.O_RDWR, 0)
 	if err != nil {
 		return false

@@ -270,7 +270,13 @@ func (o *options) boot(ctx context.Context, m *machine, r *report, noKVM string)
 	})
 	defer hung.Stop()
 	m.output, m.accel = r.output, o.accel
+	failedOnKVM := false
 	m.heard = func(e script.Event) {
+		if failedOnKVM && e.Event == script.Up { // the same kit boots without it
+			r.say("KVM does not work: using an emulated machine until the next reboot")
+			mark(noKVM)
+			failedOnKVM = false
+		}
 		hung.Reset(o.timeout) // a slow host is no failure
 		r.heard(e)
 	}
@@ -285,10 +291,8 @@ func (o *options) boot(ctx context.Context, m *machine, r *report, noKVM string)
 		err := m.runOnWire(ctx, r)
 		switch again := started < machines && ctx.Err() == nil; {
 		case errors.Is(err, errNoBoot) && m.accel == "kvm" && o.accel == "auto":
-			r.say(
-				"KVM does not work (%v): using an emulated machine until the next reboot",
-				err)
-			mark(noKVM)
+			r.say("with KVM %v: trying an emulated machine", err)
+			failedOnKVM = true
 			m.accel = "tcg"
 			continue
 		case errors.Is(err, errNoBoot) && again, errors.Is(err, errBroken) && again:
