@@ -37,6 +37,13 @@ var folders = []struct{ from, to string }{
 var documents = []string{"LICENSE", "CHANGELOG.md", ".github/SECURITY.md", "paxos/PROTOCOL.md",
 	"paxos/WIRE.md", "paxos/wal/FORMAT.md", "paxos/delivery/LAYOUT.md"}
 
+// needs lists what the scripts use, by format. Debian's essential packages are never listed. For
+// RPM it names the programs, since their packages differ between distributions.
+var needs = map[string][]string{
+	"deb": {"passwd"},
+	"rpm": {"/bin/sh", "/usr/bin/getent", "/usr/bin/install", "/usr/sbin/useradd"},
+}
+
 // builder collects what the packages have.
 type builder struct {
 	root, stage   string
@@ -65,6 +72,8 @@ func build(root, out string) ([]string, error) {
 	for _, name := range documents {
 		b.add(filepath.Join(root, name), "/usr/share/doc/wirepaxos/"+filepath.Base(name), 0o644)
 	}
+	b.add(filepath.Join(root, "tools/package/needrestart/wirepaxos.conf"),
+		"/etc/needrestart/conf.d/wirepaxos.conf", 0o644).Type = files.TypeConfigNoReplace
 	if err := b.relink(); err != nil {
 		return nil, err
 	}
@@ -186,6 +195,8 @@ func (b *builder) pack(format, out string) (string, error) {
 			PreRemove:   filepath.Join(b.root, "tools/package/scripts/remove.sh"),
 		}},
 	})
+	info.Depends = needs[format]
+	info.RPM.Requires.Post = needs["rpm"] // they must be installed first
 	if err := nfpm.PrepareForPackager(info, format); err != nil {
 		return "", err
 	}
