@@ -61,6 +61,22 @@ func (s *Sysfs) Close() {
 	}
 }
 
+// DeviceID returns a number that identifies an interface until the next boot, or 0 if sysfs cannot
+// be read. It is the inode of the interface's folder, which the kernel keeps when the interface
+// gets another name or namespace (device_rename in drivers/base/core.c).
+func DeviceID(name string, index int) uint64 {
+	s, err := OpenSysfs(name, index)
+	if err != nil {
+		return 0
+	}
+	defer s.Close()
+	var folder unix.Stat_t
+	if unix.Stat(s.folder, &folder) != nil {
+		return 0
+	}
+	return folder.Ino
+}
+
 // Namespace returns the inode that identifies the calling thread's network namespace, or 0 without
 // /proc.
 func Namespace() uint64 {

@@ -95,7 +95,7 @@ func (j *job) apply(changes []change) error {
 			undo.Old[len(undo.Old)-1].DefaultTable = j.hasDefaultTable()
 		}
 	}
-	if err := j.writeUndoLog(undo); err != nil {
+	if err := writeUndoLog(undo); err != nil {
 		return err
 	}
 	unneeded := false
@@ -112,28 +112,32 @@ func (j *job) apply(changes []change) error {
 	if !unneeded {
 		return nil
 	}
-	return j.writeUndoLog(undo)
+	return writeUndoLog(undo)
 }
 
-// currentUndoLog returns the log of this interface, or nil if there is none. It ignores one from
-// before a reboot or of another interface.
+// currentUndoLog returns the log of this interface, or nil if there is none. It drops one under the
+// interface's name that is from before a reboot, or of an interface that is gone.
 func (j *job) currentUndoLog() (*undoLog, error) {
-	undo, err := j.readUndoLog(j.name())
-	if err != nil || undo == nil {
+	undo, err := j.findUndoLog(j.link)
+	if err != nil || undo != nil {
+		return undo, err
+	}
+	other, err := readUndoLog(j.undoPath(j.name()))
+	if err != nil || other == nil || other.isNeeded() {
 		return nil, err
 	}
-	if wrong := undo.mismatch(j.link); wrong != nil {
-		j.logf("old settings are dropped: %v", wrong)
+	j.logf("old settings are dropped: %v", other.mismatch(j.link))
+	if j.DryRun {
 		return nil, nil
 	}
-	return undo, nil
+	return nil, removeFile(other.path)
 }
 
 // undoLogToChange returns the log of this interface, or a new one.
 func (j *job) undoLogToChange() (*undoLog, error) {
 	undo, err := j.currentUndoLog()
 	if err == nil && undo == nil {
-		undo = newUndoLog(j.link)
+		undo = j.newUndoLog(j.link)
 	}
 	return undo, err
 }
@@ -211,10 +215,7 @@ func (j *job) restore() error {
 	}
 	if undo == nil {
 		j.logf("no setting was changed by wirepaxos")
-		if j.DryRun {
-			return nil
-		}
-		return removeFile(j.undoPath(j.name()))
+		return nil
 	}
 	held := j.holdBack(undo)
 	var left []oldValue
@@ -238,7 +239,7 @@ func (j *job) restore() error {
 	slices.Reverse(left)
 	undo.Old = append(left, held...)
 	undo.lasting = lasting{}
-	if err := j.writeUndoLog(undo); err != nil || len(left) == 0 {
+	if err := writeUndoLog(undo); err != nil || len(left) == 0 {
 		return err
 	}
 	return fmt.Errorf("%s: %w (%d refused, see above): their old values are kept, try again",

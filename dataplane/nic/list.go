@@ -12,6 +12,7 @@ import (
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/internal/ethtool"
+	"wirepaxos/internal/netlist"
 	"wirepaxos/internal/uplink"
 )
 
@@ -91,7 +92,7 @@ type XDP struct {
 func List(d Dirs, names ...string) ([]Interface, error) {
 	var links []netlink.Link
 	if len(names) == 0 {
-		all, err := netlink.LinkList()
+		all, err := netlist.Links()
 		if err != nil {
 			return nil, fmt.Errorf("list interfaces: %w", err)
 		}
@@ -158,9 +159,9 @@ func describe(l netlink.Link, d Dirs) Interface {
 			return nil
 		}))
 	}
-	log, err := d.readUndoLog(a.Name)
+	log, err := d.findUndoLog(l)
 	note(err)
-	if log != nil && log.mismatch(l) == nil {
+	if log != nil {
 		i.Changed = len(log.Old)
 	}
 	return i

@@ -129,5 +129,5 @@ func (j *job) restoreOffloads() error {
 		}
 		undo.remove(o.Setting)
 	}
-	return j.writeUndoLog(undo)
+	return writeUndoLog(undo)
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/vishvananda/netlink"
+
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/netdev"
 )
@@ -53,7 +55,7 @@ func (j *job) remember(change func(*lasting)) error {
 		return err
 	}
 	change(&undo.lasting)
-	return j.writeUndoLog(undo)
+	return writeUndoLog(undo)
 }
 
 // Retune keeps an earlier Tune true for the loop on a queue. Call it once the queue is bound, and
@@ -68,7 +70,11 @@ func (j *job) remember(change func(*lasting)) error {
 // Retune logs a line for each of these that it has to do. It needs root, and does nothing on an
 // interface that Tune has not changed.
 func Retune(o Options, name string, queue int, polls bool) error {
-	undo, err := o.readUndoLog(name)
+	link, err := netlink.LinkByName(name)
+	if err != nil {
+		return nil // its settings are gone with it
+	}
+	undo, err := o.findUndoLog(link)
 	if err != nil || undo == nil || undo.lasting.isEmpty() {
 		return err
 	}

@@ -93,7 +93,7 @@ func (j *job) steerByRule(r *Rule) error {
 		return nil
 	}
 	refused := j.noRules(r, fmt.Errorf("the driver refused %s", label(rule)))
-	if undo, err := j.readUndoLog(j.name()); err == nil && undo == nil {
+	if undo, err := j.findUndoLog(j.link); err == nil && undo == nil {
 		return refused // nothing was changed
 	}
 	return fmt.Errorf("%w; %w: `wirepaxos nic restore %s` undoes the rest", refused, ErrPartly,
@@ -159,13 +159,13 @@ func (j *job) planRule(r *Rule) (changes []change, err error) {
 
 // planRemoval plans to remove a rule of ours. It refuses one that the undo log does not know.
 func (j *job) planRemoval(p *PlacedRule) (change, error) {
-	undo, err := j.readUndoLog(j.name())
+	undo, err := j.findUndoLog(j.link)
 	if err != nil {
 		return change{}, err
 	}
 	for _, place := range []uint32{p.Place, locationAny} {
 		s := ruleSetting{place: place, rule: p.Rule}
-		if undo != nil && undo.mismatch(j.link) == nil && undo.has(s.name()) {
+		if undo != nil && undo.has(s.name()) {
 			return change{setting: s, old: p.Rule.String()}, nil
 		}
 	}

@@ -77,7 +77,7 @@ func TestSteerByRule(t *testing.T) {
 	w.expectLine(t, "rule/1022: none -> EtherType 0x88B5 to queue 3")
 	must(t, w.restore())
 	w.expectChanges(t, "rule delete 1022", "feature")
-	if undo, err := w.readUndoLog("eth7"); undo != nil || err != nil {
+	if undo, err := readUndoLog(w.undoPath("eth7")); undo != nil || err != nil {
 		t.Fatalf("kept %v, %v", undo, err)
 	}
 }

@@ -90,7 +90,7 @@ func TestOldValuesAreSavedBeforeTheFirstChange(t *testing.T) {
 	w := newTrial(t, fullNIC())
 	saved := 0
 	w.job.driver = &spy{fake: w.fake, before: func() {
-		undo, err := w.readUndoLog("eth7")
+		undo, err := readUndoLog(w.undoPath("eth7"))
 		if err == nil && undo != nil {
 			saved = len(undo.Old)
 		}
@@ -115,10 +115,10 @@ func TestFirstOldValueStays(t *testing.T) {
 		t.Fatalf("ring restored to %d", f.ring.RxPending)
 	}
 	// The crash: the ring was saved and not changed.
-	undo := newUndoLog(w.link)
+	undo := w.newUndoLog(w.link)
 	undo.add(ringRx.name(), "256")
 	undo.add(deferIRQs.name(), "0")
-	must(t, w.writeUndoLog(undo))
+	must(t, writeUndoLog(undo))
 	f.files["napi_defer_hard_irqs"] = "9"
 	must(t, w.restore())
 	if f.files["napi_defer_hard_irqs"] != "0" || f.ring.RxPending != 256 {
@@ -198,14 +198,14 @@ func TestUndoLogOfAnother(t *testing.T) {
 		"namespace": func(u *undoLog) { u.Namespace++ },
 	} {
 		w := newTrial(t, fullNIC())
-		undo := newUndoLog(w.link)
+		undo := w.newUndoLog(w.link)
 		undo.add(ringRx.name(), "64")
 		spoil(undo)
-		must(t, w.writeUndoLog(undo))
+		must(t, writeUndoLog(undo))
 		must(t, w.restore())
 		w.expectLine(t, "old settings are dropped")
 		w.expectChanges(t)
-		if undo, err := w.readUndoLog("eth7"); undo != nil || err != nil {
+		if undo, err := readUndoLog(w.undoPath("eth7")); undo != nil || err != nil {
 			t.Errorf("%s: the log is still there: %v, %v", name, undo, err)
 		}
 	}
@@ -255,7 +255,7 @@ func TestEachRefusal(t *testing.T) {
 						w.expectLine(t, name+" stays", errno.Error(), k.advice[errno])
 					}
 				}
-				undo, err := w.readUndoLog("eth7")
+				undo, err := readUndoLog(w.undoPath("eth7"))
 				must(t, err)
 				for _, name := range k.names {
 					if undo.has(name) {
@@ -282,7 +282,7 @@ func TestRestoreGoesOn(t *testing.T) {
 		must(t, w.tune(everything()))
 		f.refuses = map[string]error{kind: unix.EBUSY}
 		expect(t, w.restore(), "not everything could be done", "try again")
-		undo, err := w.readUndoLog("eth7")
+		undo, err := readUndoLog(w.undoPath("eth7"))
 		must(t, err)
 		if undo == nil || len(undo.Old) == 0 || len(undo.Old) > 3 {
 			t.Errorf("%s: kept %+v", kind, undo)
