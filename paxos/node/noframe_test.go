@@ -29,3 +29,15 @@ func TestSilentEthernetNamesUDP4(t *testing.T) {
 		}
 	}
 }
+
+// A new machine cannot join through firewalls that admit only answers, although the cluster runs.
+func TestSilentUDPNamesTheFirewall(t *testing.T) {
+	f := cluster.New()
+	f.Transport = cluster.TransportUDP
+	for arrived, advises := range []bool{true, false} {
+		why := whyNoFrame(f, &dataplane.Counters{TxFrames: 9, RxFrames: uint64(arrived)})
+		if strings.Contains(why, "firewall") != advises {
+			t.Errorf("%d datagrams have arrived: %q", arrived, why)
+		}
+	}
+}

@@ -66,11 +66,21 @@ func (n *Node) whyNeverAnswered(now paxos.Time) string {
 const rawFramesAdvice = "if the peers run, the network may drop raw Ethernet frames, as clouds and " +
 	"routers do: then give the nodes IP addresses, with --transport afxdp --link udp4"
 
-// whyNoFrame returns advice for a port that sends raw Ethernet frames and has received none, or "".
+// firewallAdvice is for a process that has never heard a peer over the kernel's UDP. Nodes that
+// list each other pass a firewall that admits only answers, so it may have gone unnoticed.
+const firewallAdvice = "if the peers run, a firewall may drop the datagrams, even if the peers reach " +
+	"each other: open the cluster's UDP port on every machine"
+
+// whyNoFrame returns advice for a port that sends frames and has received none, or "".
 func whyNoFrame(f *cluster.File, c *dataplane.Counters) string {
 	arrived := c.RxFrames + c.RxStrangers + c.Unsteered
-	if c.TxFrames == 0 || arrived > 0 || f.LinkLayer() != cluster.LinkEthernet {
+	switch {
+	case c.TxFrames == 0 || arrived > 0:
 		return ""
+	case f.LinkLayer() == cluster.LinkEthernet:
+		return "no frame has arrived; " + rawFramesAdvice
+	case f.Transport == cluster.TransportUDP:
+		return "no datagram has arrived; " + firewallAdvice
 	}
-	return "no frame has arrived; " + rawFramesAdvice
+	return ""
 }
