@@ -3,6 +3,7 @@ package dataplane
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"runtime"
 	"slices"
@@ -20,15 +21,16 @@ const maxCores = 1024
 
 // CoreSet lists the cores available to loops, in ascending order.
 type CoreSet struct {
-	Allowed  []int // this process may use them
-	Isolated []int // of those, the ones that the kernel keeps other threads off (isolcpus)
+	Allowed  []int // those of the process's affinity, and the isolated ones of its cpuset
+	Isolated []int // of those, the ones that other threads stay off: by isolcpus, or by tuned
 }
 
 // coresAtStart is read before any loop sets its CPU affinity, because a loop may run on the main
 // thread.
 var coresAtStart, coresAtStartErr = readCores()
 
-// Cores returns the cores that loops of this process can be pinned to.
+// Cores returns the cores that are meant for this process. A loop may also be pinned to any other
+// of PinnableCores.
 func Cores() (CoreSet, error) {
 	if coresAtStartErr != nil {
 		return CoreSet{}, coresAtStartErr
@@ -43,66 +45,95 @@ func readCores() (CoreSet, error) {
 		return CoreSet{}, fmt.Errorf(
 			"cannot read which cores this process may use (sched_getaffinity): %w", err)
 	}
-	var set CoreSet
-	for core := range maxCores {
-		if mask.IsSet(core) {
-			set.Allowed = append(set.Allowed, core)
-		}
+	var ofInit unix.CPUSet
+	if unix.SchedGetaffinity(1, &ofInit) != nil {
+		ofInit.Fill() // no core counts as partitioned
 	}
-	text, err := os.ReadFile("/sys/devices/system/cpu/isolated")
-	if errors.Is(err, os.ErrNotExist) {
-		return set, nil
-	}
+	isolated, err := isolatedCores(os.DirFS(cpuDir), &ofInit)
 	if err != nil {
-		return CoreSet{}, fmt.Errorf("cannot read which cores are isolated: %w", err)
+		return CoreSet{}, fmt.Errorf("cannot read which cores are isolated, in %s: %w", cpuDir, err)
 	}
-	isolated, err := ParseCores(strings.TrimSpace(string(text)))
-	if err != nil {
-		return CoreSet{}, fmt.Errorf("/sys/devices/system/cpu/isolated: %w", err)
+	set := CoreSet{Allowed: coresIn(&mask)}
+	if len(isolated) > 0 {
+		set.addIsolated(isolated, PinnableCores())
 	}
-	set.addIsolated(isolated, func(core int) bool { return canPin(core, &mask) })
 	return set, nil
 }
 
-// addIsolated adds the isolated cores that the process can use. isolcpus takes them out of the
-// affinity that a process starts with, but a thread may still be pinned to one unless a cpuset
-// forbids it.
-func (s *CoreSet) addIsolated(isolated []int, canPin func(core int) bool) {
-	for _, core := range isolated {
-		if !slices.Contains(s.Allowed, core) {
-			if !canPin(core) {
-				continue
-			}
-			s.Allowed = append(s.Allowed, core)
-		}
-		s.Isolated = append(s.Isolated, core)
+const cpuDir = "/sys/devices/system/cpu"
+
+// isolatedCores returns the cores of isolcpus, and the partitioned ones. tuned's profile
+// cpu-partitioning does without isolcpus: it stops the tick of its cores (nohz_full), and takes
+// them out of the affinity of process 1, which all others inherit.
+func isolatedCores(sysfs fs.FS, ofInit *unix.CPUSet) ([]int, error) {
+	text, err := fs.ReadFile(sysfs, "isolated")
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
 	}
-	slices.Sort(s.Allowed)
+	cores, err := ParseCores(strings.TrimSpace(string(text)))
+	if err != nil {
+		return nil, err
+	}
+	text, _ = fs.ReadFile(sysfs, "nohz_full")                  // not every kernel has it
+	tickless, _ := ParseCores(strings.TrimSpace(string(text))) // some write "(null)" for none
+	cores = append(cores, slices.DeleteFunc(tickless, ofInit.IsSet)...)
+	slices.Sort(cores)
+	return slices.Compact(cores), nil
 }
 
-// canPin tries to pin the calling thread to a core, and then restores its affinity.
-func canPin(core int, former *unix.CPUSet) bool {
+// addIsolated adds the isolated cores that the process can use. They are missing from the affinity
+// that it inherits.
+func (s *CoreSet) addIsolated(isolated, pinnable []int) {
+	for _, core := range isolated {
+		if slices.Contains(pinnable, core) {
+			s.Isolated = append(s.Isolated, core)
+		}
+	}
+	s.Allowed = append(s.Allowed, s.Isolated...)
+	slices.Sort(s.Allowed)
+	s.Allowed = slices.Compact(s.Allowed)
+}
+
+// PinnableCores asks the kernel which cores a thread of this process may be pinned to: the online
+// ones of its cpuset, whatever affinity it has inherited. It returns none if the kernel refuses.
+func PinnableCores() []int {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	var wanted unix.CPUSet
-	wanted.Set(core)
-	if unix.SchedSetaffinity(0, &wanted) != nil {
-		return false
+	placement.Lock() // placeOthers must not see the wider affinity
+	defer placement.Unlock()
+	var former, all, granted unix.CPUSet
+	if unix.SchedGetaffinity(0, &former) != nil {
+		return nil
 	}
-	return unix.SchedSetaffinity(0, former) == nil
+	all.Fill()
+	if unix.SchedSetaffinity(0, &all) != nil { // the kernel drops the cores that it forbids
+		return nil
+	}
+	defer func() { _ = unix.SchedSetaffinity(0, &former) }() // fails only if the cpuset has changed
+	if unix.SchedGetaffinity(0, &granted) != nil {
+		return nil
+	}
+	return coresIn(&granted)
+}
+
+func coresIn(mask *unix.CPUSet) (cores []int) {
+	for core := range maxCores {
+		if mask.IsSet(core) {
+			cores = append(cores, core)
+		}
+	}
+	return cores
 }
 
 // checkCore returns an error unless a loop may be pinned to core.
 func checkCore(core int) error {
-	if core == NoCore {
+	if core == NoCore || slices.Contains(coresAtStart.Allowed, core) {
 		return nil
 	}
-	if coresAtStartErr != nil {
-		return coresAtStartErr
-	}
-	if !slices.Contains(coresAtStart.Allowed, core) {
+	pinnable := PinnableCores()
+	if !slices.Contains(pinnable, core) {
 		return fmt.Errorf("core %d is not among the cores that this process may use (%s): "+
-			"choose one of those, or -1 for none", core, FormatCores(coresAtStart.Allowed))
+			"choose one of those, or -1 for none", core, FormatCores(pinnable))
 	}
 	return nil
 }

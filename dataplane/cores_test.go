@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"runtime"
 	"testing"
+	"testing/fstest"
 
 	"golang.org/x/sys/unix"
 )
@@ -51,25 +52,61 @@ func TestCores(t *testing.T) {
 
 func TestIsolatedCoresAreAllowed(t *testing.T) {
 	set := CoreSet{Allowed: []int{0, 2}}
-	set.addIsolated([]int{1, 2, 3}, func(core int) bool { return core != 3 })
+	set.addIsolated([]int{1, 2, 3}, []int{0, 1, 2, 4})
 	if want := (CoreSet{Allowed: []int{0, 1, 2}, Isolated: []int{1, 2}}); !reflect.DeepEqual(set,
 		want) {
 		t.Errorf("%+v, want %+v", set, want)
 	}
-	var before, after unix.CPUSet
+}
+
+func TestWhichCoresAreIsolated(t *testing.T) {
+	for _, c := range []struct{ name, isolcpus, tickless, ofInit, want string }{
+		{"a plain machine", "", "(null)", "0-7", ""},
+		{"isolcpus", "2-3", "3", "0-1,4-7", "2-3"},
+		{"tuned's cpu-partitioning", "", "2-7", "0-1", "2-7"},
+		{"the same with no_balance_cores", "6-7", "2-7", "0-1", "2-7"},
+		{"no tick, but other threads", "", "1-7", "0-7", ""},
+		{"a narrow affinity alone", "", "", "0-1", ""},
+	} {
+		var ofInit unix.CPUSet
+		cores, _ := ParseCores(c.ofInit)
+		for _, core := range cores {
+			ofInit.Set(core)
+		}
+		got, err := isolatedCores(fstest.MapFS{"isolated": {Data: []byte(c.isolcpus + "\n")},
+			"nohz_full": {Data: []byte(c.tickless + "\n")}}, &ofInit)
+		if err != nil || FormatCores(got) != c.want {
+			t.Errorf("%s: %v, %v, want %s", c.name, got, err, c.want)
+		}
+	}
+}
+
+// The kernel decides whether a loop may have a core. The inherited affinity does not.
+func TestCoreBeyondTheAffinity(t *testing.T) {
+	all := coresAtStart.Allowed
+	if len(all) < 2 {
+		t.Skip("needs two cores")
+	}
+	defer func() { coresAtStart.Allowed = all }()
+	coresAtStart.Allowed = all[:1]
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	if err := unix.SchedGetaffinity(0, &before); err != nil {
+	restore, err := pinThread(all[0], false)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if !canPin(coresAtStart.Allowed[0], &before) {
-		t.Error("an allowed core is refused")
+	defer restore()
+	err = checkCore(all[1])
+	if err != nil {
+		t.Error(err)
 	}
-	if canPin(maxCores-1, &before) {
+	if checkCore(maxCores-1) == nil {
 		t.Error("a core that does not exist is allowed")
 	}
-	if err := unix.SchedGetaffinity(0, &after); err != nil || after != before {
-		t.Errorf("canPin left the thread on other cores (%v)", err)
+	var after unix.CPUSet
+	err = unix.SchedGetaffinity(0, &after)
+	if err != nil || !reflect.DeepEqual(coresIn(&after), all[:1]) {
+		t.Errorf("the check left the thread on the cores %v (%v)", coresIn(&after), err)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -62,7 +63,7 @@ func checkFIFO(cfg *LoopConfig, allowed []int, root string) error {
 			cfg.FIFOBoundNs)
 	case cfg.Core == NoCore:
 		return errors.New("SCHED_FIFO is for a loop with a core of its own: name one")
-	case len(allowed) < 2:
+	case !slices.ContainsFunc(allowed, func(core int) bool { return core != cfg.Core }):
 		return fmt.Errorf("SCHED_FIFO is refused: core %d is the only one that this process may "+
 			"use, and everything else needs one too", cfg.Core)
 	}

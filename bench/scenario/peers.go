@@ -151,7 +151,7 @@ func (o *PeersOptions) check() error {
 			o.Sizes = slices.Insert(o.Sizes, 2, bench.BeyondFrame)
 		}
 	}
-	o.MTU = cmp.Or(o.MTU, defaultMTU(bench.ReadMachine().Kernel))
+	o.MTU = cmp.Or(o.MTU, defaultMTU(afxdp.LacksLong()))
 	o.Acceptors = cmp.Or(o.Acceptors, 3)
 	switch {
 	case o.Acceptors < 3 || o.Acceptors > paxos.MaxAcceptors:
@@ -212,8 +212,8 @@ func (o *PeersOptions) outstandingOf(size int) (list []int) {
 }
 
 // defaultMTU returns the largest MTU that every system can use on a kernel.
-func defaultMTU(release string) int {
-	if dataplane.OlderThan(release, afxdp.LongSince) {
+func defaultMTU(lacksLong bool) int {
+	if lacksLong {
 		return netlab.DefaultMTU
 	}
 	return netlab.MaxMTU

@@ -174,7 +174,7 @@ func TestOnlyPeersSample(t *testing.T) {
 }
 
 func TestUsualMTU(t *testing.T) {
-	old, young := defaultMTU("6.1.0-28-amd64"), defaultMTU("6.12.9")
+	old, young := defaultMTU(true), defaultMTU(false)
 	if old != 1500 || young != 9000 {
 		t.Errorf("%d and %d", old, young)
 	}

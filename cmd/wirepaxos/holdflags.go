@@ -75,17 +75,18 @@ func (o *nodeFlags) checkFIFO(files []*cluster.File, ids []uint16) error {
 		return err
 	}
 	left := slices.Clone(set.Allowed)
+	taken := map[int]bool{}
 	for _, f := range files {
 		e, err := f.EndpointOf(ids[0])
 		if err != nil {
 			return err
 		}
-		if e.Core != dataplane.NoCore && !slices.Contains(left, e.Core) &&
-			slices.Contains(set.Allowed, e.Core) {
+		if e.Core != dataplane.NoCore && taken[e.Core] {
 			return fmt.Errorf("--fifo: group %d shares core %d with another group, and one would "+
 				"keep the other from running: give each group a core of its own (cores), or run "+
 				"without --fifo", f.Group, e.Core)
 		}
+		taken[e.Core] = true
 		left = slices.DeleteFunc(left, func(core int) bool { return core == e.Core })
 	}
 	if len(left) == 0 {

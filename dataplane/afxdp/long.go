@@ -188,6 +188,10 @@ func (c *Config) fitMTU(interfaceMTU int) (note string) {
 	return ""
 }
 
+// LacksLong reports whether the kernel refuses multi-buffer AF_XDP. One that is older than
+// LongSince may have a backport. Without CAP_NET_RAW the kernel does not say, and it reports false.
+func LacksLong() bool { return probeSeveral() == unix.EINVAL }
+
 // probeSeveral returns an error if the kernel refuses XDP_USE_SG. It binds to no interface:
 // xsk_bind (net/xdp/xsk.c in the kernel) checks the flags first, and then finds no interface 0.
 var probeSeveral = func() error {

@@ -14,8 +14,8 @@ import (
 )
 
 // A port decides for each socket whether it busy-polls. It asks the kernel first (netdev.Polling).
-// Kernels before 6.13 do not tell, so the port also gives up if the socket has no NAPI id after its
-// first packet, or if sending stalls (stall.go).
+// Kernels before 6.13 do not tell, so the port tries. It gives up if the socket has no NAPI id
+// after its first packet, or if sending stalls (stall.go).
 //
 // A socket keeps its NAPI id for life, but some drivers get new ids when the interface comes up. So
 // after a change of the link the watcher asks again, and replaces a socket whose id may be stale.
@@ -75,6 +75,7 @@ func (p *Port) startPolling(n *nic, c *Config) polling {
 		d.facts = pollingOf(n.name, n.index, n.queue)
 		d.facts.ZeroCopy = p.zeroCopy
 		d.facts.Sleeps = c.Sleeps
+		d.facts.Tries = true
 		obstacle := d.facts.Obstacle()
 		if c.unstableNAPI {
 			obstacle = &netdev.Obstacle{Cause: "the driver keeps replacing its NAPI instances",
@@ -96,6 +97,16 @@ func (p *Port) startPolling(n *nic, c *Config) polling {
 		d.state = pollingOn
 	}
 	return d
+}
+
+// LacksBusyPoll reports whether the kernel has no SO_PREFER_BUSY_POLL. It needs no privilege.
+func LacksBusyPoll() bool {
+	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd)
+	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PREFER_BUSY_POLL, 0) == unix.ENOPROTOOPT
 }
 
 func explainBusyPoll(err error) string {

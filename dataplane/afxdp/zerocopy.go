@@ -118,10 +118,11 @@ func (n *nic) explainZeroCopy(errno unix.Errno, cellSize int) *Error {
 		n.driverName(), ModeAuto, ModeCopy)
 }
 
-// kernelTooOld reports whether the driver has zero-copy only in later kernels.
+// kernelTooOld reports whether the driver has zero-copy only in later kernels. It only explains a
+// refusal. A kernel that reports zero-copy for the driver has a backport, whatever its release.
 func (n *nic) kernelTooOld() bool {
 	since := netdev.ZeroCopySince(n.driver)
-	return since != "" && OlderThan(kernelRelease(), since)
+	return since != "" && !n.features.ZeroCopy() && OlderThan(kernelRelease(), since)
 }
 
 func (n *nic) driverName() string {

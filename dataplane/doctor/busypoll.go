@@ -10,7 +10,6 @@ import (
 
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/dataplane/netdev"
-	"wirepaxos/internal/sys"
 )
 
 // busyPolling checks that the loop can busy-poll, and that interrupts are deferred if and only if
@@ -60,10 +59,10 @@ const pollingOff = `busy_poll = "off" in the cluster file, or --busy-poll off`
 
 // whyNoPolling returns why the loop cannot busy-poll and what to do, or "" if it can.
 func (e *exam) whyNoPolling(n *NIC, i *seen, queue int) (why, fix string) {
-	release, _ := e.read("/proc/sys/kernel/osrelease")
-	if sys.OlderThan(release, "5.11") {
+	if e.from.LacksBusyPoll {
 		return "it needs SO_PREFER_BUSY_POLL, of Linux 5.11", pollingOff
 	}
+	release, _ := e.read("/proc/sys/kernel/osrelease")
 	p := netdev.Polling{Kernel: release, Driver: i.Driver}
 	if i.polling != nil {
 		p = i.polling(queue)

@@ -19,15 +19,16 @@ func coreDir(core int) string { return fmt.Sprintf("%scpu%d", cpuDir, core) }
 // cores checks the core of each loop, and whether others are left.
 func (e *exam) cores() {
 	loops := map[int]string{}
+	usable := union(e.from.Cores, e.from.Pinnable)
 	for _, l := range e.need.Loops {
 		if l.Core == dataplane.NoCore {
 			e.unpinned(l)
 			continue
 		}
 		what := fmt.Sprintf("core %d", l.Core)
-		if !slices.Contains(e.from.Cores, l.Core) {
+		if !slices.Contains(usable, l.Core) {
 			e.red(what, fmt.Sprintf("%s may not run there, only on %s", l.Name,
-				formatCores(e.from.Cores)), "choose one of those with core = in the cluster file, or "+
+				formatCores(usable)), "choose one of those with core = in the cluster file, or "+
 				"--core")
 			continue
 		}
@@ -92,9 +93,15 @@ func (e *exam) bootCores(key string) (cores []int) {
 // and without RCU callbacks. nohz_full implies rcu_nocbs (Documentation/timers/no_hz.rst).
 func (e *exam) quietCores() (isolated, noTick, noRCU []int) {
 	noTick = e.coreList(cpuDir + "nohz_full")
-	noRCU = slices.Concat(noTick, e.bootCores("rcu_nocbs"))
-	slices.Sort(noRCU)
-	return e.coreList(cpuDir + "isolated"), noTick, slices.Compact(noRCU)
+	isolated = union(e.coreList(cpuDir+"isolated"), e.from.Isolated)
+	return isolated, noTick, union(noTick, e.bootCores("rcu_nocbs"))
+}
+
+// union returns the cores of both lists in ascending order.
+func union(a, b []int) []int {
+	all := slices.Concat(a, b)
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 func (e *exam) unpinned(l Loop) {
@@ -141,7 +148,20 @@ func (e *exam) siblings(what string, core int) {
 		return
 	}
 	e.yellow(what, fmt.Sprintf("it shares a physical core with %s, which takes up to half of it",
-		dataplane.FormatCores(others)), fmt.Sprintf("echo 0 > %scpu%d/online", cpuDir, others[0]))
+		dataplane.FormatCores(others)), e.siblingsAdvice(others))
+}
+
+// siblingsAdvice returns how a loop gets a physical core of its own. x86 keeps CPU 0 online.
+func (e *exam) siblingsAdvice(siblings []int) string {
+	var commands []string
+	for _, core := range siblings {
+		if core == 0 || e.isLoopCore(core) {
+			return "choose a core whose siblings are neither core 0 nor a loop's, if there is one, " +
+				"with core = in the cluster file, or --core"
+		}
+		commands = append(commands, "echo 0 > "+coreDir(core)+"/online")
+	}
+	return strings.Join(commands, "; ")
 }
 
 // node compares the core's NUMA node with the NIC's.

@@ -53,8 +53,8 @@ var findings = []finding{
 
 	{"old kernel", write("/proc/sys/kernel/osrelease", "5.9.0-9\n"), "kernel", Yellow,
 		"5.9", "5.10"},
-	{"kernel without AF_XDP", write("/proc/sys/kernel/osrelease", "4.19.0\n"), "kernel", Red,
-		"4.19.0", "5.10"},
+	{"old kernel with backports", write("/proc/sys/kernel/osrelease", "4.18.0-553.el8\n"), "kernel",
+		Yellow, "4.18.0", "5.10"},
 	{"no /proc", remove("/proc/sys/kernel/osrelease"), "kernel", Yellow, "", "mount"},
 
 	{"no CAP_NET_RAW", without("000001ffffffdfff"), "CAP_NET_RAW", Red, "AF_XDP", "setcap"},

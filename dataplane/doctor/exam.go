@@ -29,6 +29,12 @@ type Source struct {
 	Program string                  // path of the program that needs capabilities
 	User    string                  // name of the user who runs it
 
+	Pinnable []int // dataplane.PinnableCores; a loop may have one of these or of Cores
+	Isolated []int // of dataplane.Cores, which knows more than the kernel's list
+
+	// LacksLong is afxdp.LacksLong, and LacksBusyPoll is afxdp.LacksBusyPoll.
+	LacksLong, LacksBusyPoll bool
+
 	// CopiesOnWrite is dataplane.CopiesOnWrite.
 	CopiesOnWrite func(dir string) (fileSystem, remedy string)
 

@@ -68,6 +68,10 @@ type machine struct {
 	held     error
 	copies   string // the file system, if it copies on write
 	user     string // "": wirepaxos
+
+	inherited                []int // the affinity, if it is not all cores
+	isolated                 []int // as in Source
+	lacksLong, lacksBusyPoll bool
 }
 
 var mac = net.HardwareAddr{2, 0, 0, 0, 0, 1}
@@ -106,15 +110,24 @@ func (m *machine) source(t *testing.T) *Source {
 		}
 		return []nic.Interface{m.nic}, nil
 	}
+	all := []int{0, 1, 2, 3, 4, 5, 6, 7}
+	cores := all
+	if m.inherited != nil {
+		cores = m.inherited
+	}
 	return &Source{
-		Root:       root,
-		Interfaces: interfaces,
-		Settings:   func(*nic.Interface) Settings { return m.settings },
-		Try:        func(bool) []Attempt { return m.tried },
-		Open:       func(string) error { return m.held },
-		Cores:      []int{0, 1, 2, 3, 4, 5, 6, 7},
-		Program:    "/usr/bin/wirepaxos",
-		User:       cmp.Or(m.user, "wirepaxos"),
+		Root:          root,
+		Interfaces:    interfaces,
+		Settings:      func(*nic.Interface) Settings { return m.settings },
+		Try:           func(bool) []Attempt { return m.tried },
+		Open:          func(string) error { return m.held },
+		Cores:         cores,
+		Pinnable:      all,
+		Isolated:      m.isolated,
+		LacksLong:     m.lacksLong,
+		LacksBusyPoll: m.lacksBusyPoll,
+		Program:       "/usr/bin/wirepaxos",
+		User:          cmp.Or(m.user, "wirepaxos"),
 		CopiesOnWrite: func(string) (string, string) {
 			if m.copies == "" {
 				return "", ""

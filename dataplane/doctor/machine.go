@@ -8,12 +8,9 @@ import (
 	"wirepaxos/dataplane/afxdp"
 )
 
-// Kernel versions. The minimum has bpf_link for XDP. The tested one is the oldest that tools/vmlab
-// runs.
-const (
-	minKernel    = "5.9"
-	testedKernel = "5.10"
-)
+// testedKernel is the oldest that tools/vmlab runs. An older one may have backports, so the trial
+// of a port decides whether AF_XDP works.
+const testedKernel = "5.10"
 
 func (e *exam) kernel() {
 	const what = "kernel"
@@ -21,8 +18,6 @@ func (e *exam) kernel() {
 	switch {
 	case !ok:
 		e.yellow(what, "its version is unknown", "mount /proc: mount -t proc proc /proc")
-	case afxdp.OlderThan(release, minKernel) && e.need.usesAFXDP():
-		e.red(what, release+" has no bpf_link for XDP", "boot "+testedKernel+" or later")
 	case afxdp.OlderThan(release, testedKernel):
 		e.yellow(what, release+" is older than any tested kernel", "boot "+testedKernel+" or later")
 	default:

@@ -72,9 +72,8 @@ func (e *exam) mtuInTheWay(what string, n *NIC, i *seen) bool {
 	if n.UDP {
 		headers = header.IPv4Len + header.UDPLen
 	}
-	release, _ := e.read("/proc/sys/kernel/osrelease")
 	limit, why := afxdp.LongRoom(), "AF_XDP"
-	if afxdp.OlderThan(release, afxdp.LongSince) {
+	if e.from.LacksLong {
 		limit, why = afxdp.Room(afxdp.LargeCell), "AF_XDP before Linux "+afxdp.LongSince
 	}
 	grade := e.yellow // longer messages are fragmented

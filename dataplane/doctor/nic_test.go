@@ -303,8 +303,12 @@ func TestMoreNICFindings(t *testing.T) {
 			"mtu = 11968"},
 		{"long frames, old kernel", func(m *machine, n *Need) {
 			longFrames(9000, 8)(m, n)
-			m.files["/proc/sys/kernel/osrelease"] = "6.5.1\n"
+			m.lacksLong = true
 		}, "eth1 MTU", Yellow, "before Linux 6.6 takes 3776", "mtu = 3776"},
+		{"long frames, old kernel with a backport", func(m *machine, n *Need) {
+			longFrames(9000, 8)(m, n)
+			m.files["/proc/sys/kernel/osrelease"] = "5.14.0-503.11.1.el9_5.x86_64\n"
+		}, "eth1 MTU", Green, "several buffers", ""},
 	} {
 		t.Run(c.name, c.check)
 	}

@@ -13,10 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/dataplane/internal/rtlink"
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/dataplane/nic"
 	"wirepaxos/internal/ethtool"
+	"wirepaxos/internal/netlist"
 )
 
 // ThisMachine reads the facts of this machine, in the network namespace of the calling thread.
@@ -29,7 +31,11 @@ func ThisMachine() *Source {
 	}
 	if cores, err := dataplane.Cores(); err == nil {
 		s.Cores = cores.Allowed
+		s.Isolated = cores.Isolated
 	}
+	s.Pinnable = dataplane.PinnableCores()
+	s.LacksLong = afxdp.LacksLong()
+	s.LacksBusyPoll = afxdp.LacksBusyPoll()
 	if u, err := user.Current(); err == nil {
 		s.User = u.Username
 	}
@@ -86,7 +92,7 @@ func (s *Settings) readEthtool(i *nic.Interface) {
 
 // readVLANs needs to record no error: a VLAN that it misses can only make a line red.
 func (s *Settings) readVLANs(i *nic.Interface) {
-	links, _ := netlink.LinkList()
+	links, _ := netlist.Links()
 	for _, l := range links {
 		if v, ok := l.(*netlink.Vlan); ok && v.ParentIndex == i.Index {
 			s.VLANs = append(s.VLANs, v.VlanId)

@@ -5,6 +5,7 @@ package netdev
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"wirepaxos/internal/ethtool"
 	"wirepaxos/internal/sys"
@@ -17,8 +18,9 @@ import (
 // mode the call wakes no other instance, so that one has to send too (__xsk_sendmsg in
 // net/xdp/xsk.c).
 type Polling struct {
-	Kernel string // its release
-	Driver string
+	Kernel  string // its release
+	Driver  string
+	Version string // of the driver; most of Linux's own report the kernel's release
 
 	// Reported says that the kernel answered for the queue. It does from 6.8 on, while the
 	// interface is up.
@@ -29,9 +31,13 @@ type Polling struct {
 
 	features Features // of the driver; zero if they are unknown
 
+	// hasNAPISettings says that the queue's instance has its own settings, as in Linux 6.13.
+	hasNAPISettings bool
+
 	// The caller sets these.
 	ZeroCopy bool // the socket is, or will be, in zero-copy mode
 	Sleeps   bool // its loop sleeps when it is idle
+	Tries    bool // the socket exists, and its first packet shows what it can poll
 }
 
 // ReadPolling asks the kernel and the driver about a queue.
@@ -42,8 +48,10 @@ func ReadPolling(name string, index, queue int) Polling {
 	p.RxNAPI = int(number(rx[queueNAPI]))
 	tx, _ := askQueue(index, queueTypeTx, queue) // empty after an error
 	p.TxNAPI = int(number(tx[queueNAPI]))
-	p.Driver, _ = ethtool.DriverName(name)
+	p.Driver, p.Version, _ = ethtool.DriverVersion(name)
 	p.features, _, _ = XDP(index)
+	_, err = NAPISetting(index, queue, "gro_flush_timeout")
+	p.hasNAPISettings = err == nil
 	channels, _ := ethtool.GetChannels(name)
 	p.Queues = int(channels.CombinedCount)
 	p.MaxQueues = int(channels.MaxCombined)
@@ -103,25 +111,32 @@ func (p Polling) hasNoNAPI() bool {
 	if p.idIsOfQueue() {
 		return p.Reported && p.RxNAPI == 0
 	}
-	if p.Driver == "ena" && p.hasZeroCopy() {
-		return false // only Amazon's own has that, and it passes the id (ena_xdp_register_rxq_info)
+	if !p.needsTable() {
+		return false
+	}
+	if p.mayBeAmazonsENA() {
+		return false // it passes the id (ena_xdp_register_rxq_info)
 	}
 	// These pass 0 to xdp_rxq_info_reg in Linux 6.12.
 	return slices.Contains([]string{"bnxt_en", "ena", "igb", "ixgbevf"}, p.Driver)
 }
 
-// hasZeroCopy reports whether the driver is known to have zero-copy. Before Linux 6.3 a caller may
-// only assume ZeroCopy.
-func (p Polling) hasZeroCopy() bool {
-	isReported := p.ZeroCopy && !sys.OlderThan(p.Kernel, "6.3")
-	return isReported || p.features.ZeroCopy()
+// mayBeAmazonsENA reports whether the driver can be Amazon's own ena. Only that has zero-copy, and
+// a version of its own.
+func (p Polling) mayBeAmazonsENA() bool {
+	isOfLinux := p.Version != "" && strings.HasPrefix(p.Kernel, p.Version) // ethtool may cut it
+	return p.Driver == "ena" && !isOfLinux && (p.ZeroCopy || p.features.ZeroCopy())
 }
+
+// needsTable reports whether a table of drivers must predict the socket's NAPI id. The table does
+// not describe a kernel with backports from Linux 6.13.
+func (p Polling) needsTable() bool { return !p.Tries && !p.hasNAPISettings }
 
 // isEarlyMLX5 reports whether mlx5 passes the NAPI id 0 to xdp_rxq_info_reg. Linux 6.1 to 6.3 do
 // that for a zero-copy queue (mlx5e_init_xsk_rq in en/xsk/setup.c), and 5.15 for all. A kernel that
 // reports its queues is newer than its release says, as RHEL 9's "5.14" is.
 func (p Polling) isEarlyMLX5() bool {
-	if p.Driver != "mlx5_core" || p.Reported || !sys.OlderThan(p.Kernel, "6.4") {
+	if p.Driver != "mlx5_core" || !p.needsTable() || p.Reported || !sys.OlderThan(p.Kernel, "6.4") {
 		return false
 	}
 	return p.ZeroCopy || sys.OlderThan(p.Kernel, "6.1")

@@ -56,10 +56,8 @@ func TestObstacle(t *testing.T) {
 			func(p *Polling) { p.Queues = 8 }), split},
 		"the interface is down": {with(reported("ice", 0, 0),
 			func(p *Polling) { p.Reported = false }), ""},
-		"a virtual function": {reported("hv_netvsc", 9, 9), "its virtual function"},
-		"the ena of Linux":   {Polling{Kernel: "6.12", Driver: "ena"}, noNAPI},
-		"ena with assumed zero-copy": {Polling{Kernel: "6.1", Driver: "ena", ZeroCopy: true},
-			noNAPI},
+		"a virtual function":           {reported("hv_netvsc", 9, 9), "its virtual function"},
+		"the ena of Linux":             {Polling{Kernel: "6.12", Driver: "ena"}, noNAPI},
 		"ena in zero-copy mode": {old("ena", 0, 0), ""},
 		"Amazon's ena in copy mode": {Polling{Kernel: "6.1", Driver: "ena",
 			features: Basic | Redirect | XSKZeroCopy}, ""},
@@ -72,6 +70,26 @@ func TestObstacle(t *testing.T) {
 		}
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// The table of drivers refuses nothing that a socket can try, or that it may not describe.
+func TestTableYields(t *testing.T) {
+	const amazon, debian = "6.1.112-124.190.amzn2023.x86_64", "6.1.0-45-amd64"
+	for _, c := range []struct {
+		Polling
+		refused bool
+	}{
+		{Polling{Kernel: amazon, Driver: "ena", Version: "2.13.0g", ZeroCopy: true}, false},
+		{Polling{Kernel: amazon, Driver: "ena", ZeroCopy: true}, false},
+		{Polling{Kernel: debian, Driver: "ena", Version: debian, ZeroCopy: true}, true},
+		{Polling{Kernel: debian, Driver: "ena", Version: debian, Tries: true}, false},
+		{Polling{Kernel: "5.14.0-284.el9", Driver: "mlx5_core", Tries: true}, false},
+		{Polling{Kernel: "6.12.0", Driver: "bnxt_en", hasNAPISettings: true}, false},
+	} {
+		if o := c.Obstacle(); (o != nil) != c.refused {
+			t.Errorf("%+v: %v", c, o)
 		}
 	}
 }

@@ -96,7 +96,7 @@ func (f *fake) resetInterrupts() { f.irqs = map[int]string{30: "0-3", 31: "0-3"}
 func modelTrial(t *testing.T, name string) *trial {
 	f := fullNIC()
 	f.driver = name
-	f.facts = netdev.Polling{Kernel: "6.1.0", ZeroCopy: true}
+	f.facts = netdev.Polling{Kernel: "6.1.0", Version: "6.1.0", ZeroCopy: true}
 	f.refuses = map[string]error{"holders": errors.New("the kernel does not say")}
 	f.reset = func() {}
 	models[name](f)

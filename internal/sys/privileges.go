@@ -38,14 +38,16 @@ func RaiseBPFLimit() (advice string) {
 
 // PinsAdvice returns what this process lacks to open pinned BPF objects on this kernel, or "".
 func PinsAdvice() string {
-	if !OlderThan(KernelRelease(), "5.19") || mayUseBPF() {
+	// The request names no pin. A kernel that lets this process open pins finds that fault in it.
+	_, _, errno := unix.Syscall(unix.SYS_BPF, unix.BPF_OBJ_GET, 0, 0)
+	if errno != unix.EPERM || mayUseBPF() {
 		return ""
 	}
 	disabled, _ := os.ReadFile("/proc/sys/kernel/unprivileged_bpf_disabled")
 	if bytes.HasPrefix(disabled, []byte("0")) {
 		return ""
 	}
-	return "; before Linux 5.19 that user also needs CAP_BPF, because of " +
+	return "; that user also needs CAP_BPF here, as on kernels before Linux 5.19 with " +
 		"kernel.unprivileged_bpf_disabled"
 }
 

@@ -23,7 +23,7 @@ type Core struct {
 	ID       int
 	Physical int  // the lowest ID among the hyper-threads of its physical core
 	Node     int  // NUMA node
-	Isolated bool // by isolcpus: the kernel moves no thread to it or away from it
+	Isolated bool // by isolcpus or by tuned: only threads that are pinned to it run there
 }
 
 // Machine is a set of cores.
