@@ -17,6 +17,7 @@ import (
 	"wirepaxos/dataplane/doctor"
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/dataplane/nic"
+	"wirepaxos/internal/netlist"
 	"wirepaxos/internal/sys"
 	"wirepaxos/internal/topology"
 	"wirepaxos/internal/uplink"
@@ -104,7 +105,7 @@ func namesOf(all []nic.Interface) string {
 // addressOf returns the first IPv4 address of an interface.
 func addressOf(index int) netip.Addr {
 	link := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}
-	all, _ := netlink.AddrList(link, netlink.FAMILY_V4) // without one, UDP is left out
+	all, _ := netlist.Addrs(link, netlink.FAMILY_V4) // without one, UDP is left out
 	if len(all) == 0 {
 		return netip.Addr{}
 	}

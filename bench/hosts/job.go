@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"wirepaxos/bench"
+	"wirepaxos/internal/netlist"
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/child"
 	"wirepaxos/paxos/cluster"
@@ -124,7 +124,7 @@ func (a *agent) awaitPort(ctx context.Context, p *process) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, portBound,
 		errors.New(p.Name+" does not open its port"))
 	defer cancel()
-	link, err := net.InterfaceByName(a.need.Interface)
+	link, err := netlist.ByName(a.need.Interface)
 	for err == nil && !p.Ended() {
 		attached := !p.Tuning.AFXDP || programOn(link.Index) != nil
 		if attached && a.answers(p) {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/netlist"
 )
 
 // probe says how an agent tries the paths to the other hosts.
@@ -57,7 +59,7 @@ type prober struct {
 
 // listen opens the sockets of a probe. portBusy says that another process has the UDP port.
 func (a *agent) listen(p *probe) (portBusy bool, err error) {
-	link, err := net.InterfaceByName(a.need.Interface)
+	link, err := netlist.ByName(a.need.Interface)
 	if err != nil {
 		return false, err
 	}
@@ -151,7 +153,7 @@ func (r *prober) readRoute(i int) {
 }
 
 func interfaceName(index int) string {
-	link, err := net.InterfaceByIndex(index)
+	link, err := netlist.ByIndex(index)
 	if err != nil {
 		return fmt.Sprint("interface ", index)
 	}

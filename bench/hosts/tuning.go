@@ -3,7 +3,6 @@ package hosts
 import (
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/dataplane/doctor"
 	"wirepaxos/dataplane/nic"
+	"wirepaxos/internal/netlist"
 )
 
 // The changes of a NIC are two layers, each with an undo log of its own in the agent's home. So a
@@ -177,7 +177,7 @@ func (h home) restore(which string) error {
 	if err != nil { // nothing was changed
 		return nil
 	}
-	link, err := net.InterfaceByName(string(name))
+	link, err := netlist.ByName(string(name))
 	if err != nil { // its settings are gone with it
 		return nil
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"runtime"
 	"strings"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/netlist"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -117,7 +117,7 @@ func (c *Cluster) linkOf(e cluster.Endpoint) (l header.Link, err error) {
 
 // openSegment opens a socket for all packets of a kind that pass the lab's link.
 func openSegment(etherType uint16) (int, error) {
-	link, err := net.InterfaceByName(netlab.Interface)
+	link, err := netlist.ByName(netlab.Interface)
 	if err != nil {
 		return 0, err
 	}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/internal/quirk"
+	"wirepaxos/internal/netlist"
 	"wirepaxos/internal/sys"
 )
 
@@ -120,7 +121,7 @@ func (n *nic) upperWithProgram() string {
 	if err != nil {
 		return ""
 	}
-	links, _ := netlink.LinkList()
+	links, _ := netlist.Links()
 	for _, l := range links {
 		a := l.Attrs()
 		stands := a.Index == own.Attrs().MasterIndex ||

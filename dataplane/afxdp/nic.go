@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/internal/ethtool"
+	"wirepaxos/internal/netlist"
 )
 
 // nic holds the properties of an interface, from netlink and ethtool in the calling thread's
@@ -136,7 +137,7 @@ func (n *nic) attachedProgram() (id uint32, native bool, err error) {
 // firstIPv4 returns the interface's first IPv4 address.
 func (n *nic) firstIPv4() (netip.Addr, *Error) {
 	link := &netlink.Dummy{LinkAttrs: netlink.LinkAttrs{Index: n.index, Name: n.name}}
-	addrs, err := netlink.AddrList(link, unix.AF_INET)
+	addrs, err := netlist.Addrs(link, unix.AF_INET)
 	if err != nil || len(addrs) == 0 {
 		return netip.Addr{}, fault(ErrConfig, err,
 			"give the port its IPv4 address, or the interface one: `ip addr add ADDRESS/24 dev %s`",

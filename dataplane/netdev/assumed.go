@@ -1,10 +1,10 @@
 package netdev
 
 import (
-	"net"
 	"strings"
 
 	"wirepaxos/internal/ethtool"
+	"wirepaxos/internal/netlist"
 	"wirepaxos/internal/sys"
 )
 
@@ -21,7 +21,7 @@ type driverFacts struct {
 // readDriverFacts leaves out what it cannot read.
 func readDriverFacts(index int) driverFacts {
 	d := driverFacts{kernel: sys.KernelRelease()}
-	link, err := net.InterfaceByIndex(index)
+	link, err := netlist.ByIndex(index)
 	if err != nil {
 		return d
 	}

@@ -7,21 +7,21 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/netlist"
 )
 
 // interfaceOf returns the interface that has the address. The loopback interface has all of
 // 127.0.0.0/8. For 0.0.0.0 and :: it returns the likely one: on the subnet of a peer, or else the
 // first with a routable address.
 func interfaceOf(addr netip.Addr, peers []netip.AddrPort) (name string, mtu int, err error) {
-	links, err := net.Interfaces()
+	links, err := netlist.Interfaces()
 	if err != nil {
 		return "", 0, fmt.Errorf("udp: list the interfaces to find %v: %w", addr, err)
 	}
 	best := 0
 	for _, link := range links {
-		addrs, _ := link.Addrs() // one that is going away has none
-		for _, a := range addrs {
-			prefix, _ := netip.ParsePrefix(a.String())
+		for _, prefix := range link.Prefixes {
 			onSubnet := func(peer netip.AddrPort) bool { return prefix.Contains(peer.Addr()) }
 			rank := 1
 			switch {

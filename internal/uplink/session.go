@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/vishvananda/netlink"
+
+	"wirepaxos/internal/netlist"
 )
 
 const sessionVariable = "SSH_CONNECTION"
@@ -53,13 +55,13 @@ func OfSession(session string) Set {
 	for _, r := range routes {
 		used.addRoute(&r)
 	}
-	addresses, _ := netlink.AddrList(nil, netlink.FAMILY_ALL) // on an error, the route decides
+	addresses, _ := netlist.Addrs(nil, netlink.FAMILY_ALL) // on an error, the route decides
 	for _, a := range addresses {
 		if a.IP.Equal(server) {
 			used[a.LinkIndex] = true
 		}
 	}
-	links, _ := netlink.LinkList() // on an error, only the interfaces themselves count
+	links, _ := netlist.Links() // on an error, only the interfaces themselves count
 	used.AddLower(links)
 	return used
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	_ "wirepaxos/internal/linuxonly"
+	"wirepaxos/internal/netlist"
 )
 
 // Set is a set of interfaces, by index.
@@ -21,19 +22,18 @@ type Set map[int]bool
 // whose route the machine takes for its own traffic, and standby those with any other. Clouds give
 // every further interface two such others: one of a worse metric, and one for its own address.
 func Defaults() (used, standby Set, err error) {
-	links, err := netlink.LinkList()
+	links, err := netlist.Links()
 	if err != nil {
 		return nil, nil, fmt.Errorf("list interfaces: %w", err)
 	}
 	used, standby = Set{}, Set{}
 	for _, family := range []int{unix.AF_INET, unix.AF_INET6} {
-		routes, err := netlink.RouteListFiltered(family,
-			&netlink.Route{Table: unix.RT_TABLE_UNSPEC}, netlink.RT_FILTER_TABLE)
+		routes, err := netlist.Routes(family, netlist.AllTables)
 		if err != nil {
 			return nil, nil, fmt.Errorf("read the routes: %w", err)
 		}
 		routes = slices.DeleteFunc(routes, func(r netlink.Route) bool { return !isDefault(&r) })
-		rules, _ := netlink.RuleList(family) // without rules every table counts
+		rules, _ := netlist.Rules(family) // without rules every table counts
 		taken, others := classify(routes, rules, links)
 		maps.Copy(used, taken)
 		maps.Copy(standby, others)
@@ -129,7 +129,7 @@ func (s Set) AddLower(links []netlink.Link) {
 
 // Below returns the names of the interfaces below one. It returns none if they cannot be listed.
 func Below(index int) (names []string) {
-	links, _ := netlink.LinkList()
+	links, _ := netlist.Links()
 	s := Set{index: true}
 	s.AddLower(links)
 	for _, l := range links {

@@ -3,11 +3,10 @@
 package control
 
 import (
-	"net"
-
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/internal/ethtool"
+	"wirepaxos/internal/netlist"
 	"wirepaxos/internal/portcap"
 	"wirepaxos/internal/sys"
 	"wirepaxos/internal/version"
@@ -122,7 +121,7 @@ func (a *Activity) ReadTicks() { a.Ticks, a.StealTicks = sys.CPUTicks() }
 // ReadMachine asks the kernel about itself, and about Interface and Queue. It may block.
 func (s *Setup) ReadMachine() {
 	s.Version, s.Kernel, s.DeferralNs = version.Library(), sys.KernelRelease(), -1
-	link, err := net.InterfaceByName(s.Interface)
+	link, err := netlist.ByName(s.Interface)
 	if err != nil { // a ring in memory
 		return
 	}

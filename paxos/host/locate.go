@@ -12,6 +12,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"wirepaxos/internal/netlist"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/config"
 	"wirepaxos/paxos/internal/found"
@@ -102,7 +103,7 @@ type machine struct {
 
 // thisMachine returns this machine with all its interfaces, or with the named one.
 func thisMachine(only string) (*machine, error) {
-	all, err := net.Interfaces()
+	all, err := netlist.Interfaces()
 	if err != nil {
 		return nil, fmt.Errorf("list the interfaces of this machine: %w", err)
 	}
@@ -110,7 +111,7 @@ func thisMachine(only string) (*machine, error) {
 	m.name, _ = os.Hostname() // without it, addresses decide
 	if only != "" {
 		if link, err := netlink.LinkByName(only); err == nil {
-			only = link.Attrs().Name // package net knows no alternative names
+			only = link.Attrs().Name // the list has no alternative names
 		}
 	}
 	// A VLAN has the MAC of its NIC, and comes later in the list.
@@ -119,10 +120,8 @@ func thisMachine(only string) (*machine, error) {
 			continue
 		}
 		m.interfaces[i.HardwareAddr.String()] = i.Name
-		addresses, _ := i.Addrs() // one that is going away has none
-		for _, a := range addresses {
-			ip, _, _ := strings.Cut(a.String(), "/")
-			m.interfaces[ip] = i.Name
+		for _, prefix := range i.Prefixes {
+			m.interfaces[prefix.Addr().String()] = i.Name
 		}
 	}
 	if only != "" && len(m.interfaces) == 0 {

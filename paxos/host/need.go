@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/doctor"
+	"wirepaxos/internal/netlist"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
@@ -106,18 +107,15 @@ func routedPeers(f *cluster.File, e *cluster.Endpoint) (ips []netip.Addr) {
 
 // EndpointsHere returns the endpoints whose address an interface of this network namespace has.
 func EndpointsHere(f *cluster.File) (ends []cluster.Endpoint, err error) {
-	interfaces, err := net.Interfaces()
+	interfaces, err := netlist.Interfaces()
 	if err != nil {
 		return nil, fmt.Errorf("list the interfaces of this machine: %w", err)
 	}
 	macs, ips := map[string]bool{}, map[netip.Addr]bool{}
 	for _, i := range interfaces {
 		macs[i.HardwareAddr.String()] = true
-		addresses, _ := i.Addrs() // one that is going away has none
-		for _, a := range addresses {
-			if prefix, err := netip.ParsePrefix(a.String()); err == nil {
-				ips[prefix.Addr()] = true
-			}
+		for _, prefix := range i.Prefixes {
+			ips[prefix.Addr()] = true
 		}
 	}
 	for _, e := range f.Endpoints() {

@@ -59,6 +59,13 @@ var ruleTests = []struct {
 		"dataplane/udp/a.go:3: imports wirepaxos/paxos/node: dataplane builds on nothing in paxos",
 		"internal/a/a.go:3: imports wirepaxos/paxos: internal builds on nothing in paxos",
 	}},
+	{"dumps", map[string]string{
+		"cmd/a.go":              "package cmd\n\nvar a = netlink.LinkList\n",
+		"internal/netlist/a.go": "package netlist\n\nvar a = netlink.LinkList\n",
+	}, []string{
+		"cmd/a.go:3: uses netlink.LinkList, which a change of the table interrupts: use " +
+			"internal/netlist",
+	}},
 	{"protocol is pure", map[string]string{
 		"paxos/a.go":      "package paxos\n\nimport _ \"sync/atomic\"\nimport _ \"net\"\nimport _ \"timer\"\n",
 		"paxos/a_test.go": "package paxos\n\nimport _ \"time\"\n",

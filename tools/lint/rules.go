@@ -45,7 +45,7 @@ func checkTopLevel(tree fs.FS) ([]fault, error) {
 // sourceRules look at one Go file at a time.
 var sourceRules = []func(*source) []fault{
 	checkFormat, checkFileLength, checkFunctionLength, checkColumns, checkImports, checkClock,
-	checkWords, checkSkips, checkComments,
+	checkWords, checkSkips, checkComments, checkDumps,
 }
 
 func checkFormat(s *source) []fault {

@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/netlist"
 )
 
 // The figures that Measure returns.
@@ -41,7 +43,7 @@ func (n *Net) Set(lab *netlab.Lab, together ...string) error {
 
 // useCubic sets CUBIC per route: a namespace's sysctl takes only algorithms that the host allows.
 func useCubic() error {
-	routes, err := netlink.RouteList(nil, netlink.FAMILY_V4)
+	routes, err := netlist.Routes(netlink.FAMILY_V4, unix.RT_TABLE_MAIN)
 	for _, route := range routes {
 		route.Congctl = "cubic"
 		err = errors.Join(err, netlink.RouteReplace(&route))

@@ -14,6 +14,7 @@ import (
 
 	"wirepaxos/dataplane/header"
 	_ "wirepaxos/internal/linuxonly"
+	"wirepaxos/internal/netlist"
 )
 
 // Table is a copy of the kernel's ARP and NDP entries of one interface.
@@ -95,7 +96,7 @@ func (t *Table) route(to, from netip.Addr) (netip.Addr, error) {
 	if err == nil && ours.LinkIndex == t.index {
 		return neighbourOf(ours, to), nil
 	}
-	other, unknown := net.InterfaceByIndex(usual.LinkIndex)
+	other, unknown := netlist.ByIndex(usual.LinkIndex)
 	switch {
 	case unknown == nil:
 		return to, fmt.Errorf("the kernel routes it through %s", other.Name)

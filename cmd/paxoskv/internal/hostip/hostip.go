@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	_ "wirepaxos/internal/linuxonly"
+	"wirepaxos/internal/netlist"
 )
 
 // Find returns an address of the interface with the default route, or else of any other one. It
@@ -15,8 +16,8 @@ import (
 func Find() string {
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
 		// After an error the lists are empty, or at least usable.
-		routes, _ := netlink.RouteList(nil, family)
-		addresses, _ := netlink.AddrList(nil, family)
+		routes, _ := netlist.Routes(family, unix.RT_TABLE_MAIN)
+		addresses, _ := netlist.Addrs(nil, family)
 		ip := choose(routes, addresses)
 		if ip.IsValid() {
 			return ip.String()

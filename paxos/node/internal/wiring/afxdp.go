@@ -12,6 +12,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/dataplane/nic"
+	"wirepaxos/internal/netlist"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node/internal/transport"
 )
@@ -106,7 +107,7 @@ func (w *Wiring) prepareXDP(name string) {
 // MACWarning returns a warning if an AF_XDP endpoint is listed with an address that is not its
 // NIC's, or "". It asks the kernel, since an operator can correct the NIC at any time.
 func MACWarning(f *cluster.File, local cluster.Endpoint) string {
-	link, err := net.InterfaceByName(local.Interface)
+	link, err := netlist.ByName(local.Interface)
 	if err != nil { // the port says why
 		return ""
 	}

@@ -3,12 +3,12 @@ package wiring
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
+	"wirepaxos/internal/netlist"
 	"wirepaxos/paxos/internal/config"
 	"wirepaxos/paxos/internal/found"
 )
@@ -80,9 +80,8 @@ func checkReach(address string, own, members []netip.Addr, listen netip.Addr) er
 }
 
 func isLocal(ip netip.Addr) bool {
-	all, _ := net.InterfaceAddrs() // without them no address is local
-	return slices.ContainsFunc(all, func(a net.Addr) bool {
-		prefix, err := netip.ParsePrefix(a.String())
-		return err == nil && prefix.Addr() == ip
+	all, _ := netlist.Interfaces() // without them no address is local
+	return slices.ContainsFunc(all, func(i netlist.Interface) bool {
+		return slices.ContainsFunc(i.Prefixes, func(p netip.Prefix) bool { return p.Addr() == ip })
 	})
 }
