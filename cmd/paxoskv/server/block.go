@@ -25,11 +25,8 @@ type blocking struct {
 
 // block runs a command that waits until a key has an element.
 func (c *conn) block(command *store.Command, args [][]byte) {
-	args = slices.Clone(args)
-	for i := range args {
-		args[i] = bytes.Clone(args[i]) // the input buffer is refilled during the wait
-	}
-	if c.write() != nil { // the earlier replies must not wait for this one
+	args = cloneArgs(args) // the input buffer is refilled during the wait
+	if c.write() != nil {  // the earlier replies must not wait for this one
 		c.closing = true
 		return
 	}
@@ -46,6 +43,14 @@ func (c *conn) block(command *store.Command, args [][]byte) {
 		}
 		c.out.Buffer = append(c.out.Buffer, result...)
 	})
+}
+
+func cloneArgs(args [][]byte) [][]byte {
+	args = slices.Clone(args)
+	for i := range args {
+		args[i] = bytes.Clone(args[i])
+	}
+	return args
 }
 
 // consume runs a blocking command that takes elements. It returns no reply if the wait ends without

@@ -10,7 +10,8 @@ import (
 
 // awaitBound waits until the store knows the time of the given clocks.
 func (c *trio) awaitBound(fromNow time.Duration) {
-	c.await(func() bool { return isAbout(c.servers[0].viewClocks(0).bound.Milliseconds(), fromNow) })
+	s := c.servers[0]
+	c.await(func() bool { return isAbout(s.viewClocks(0).bound.Milliseconds(), fromNow) })
 }
 
 // interrupt takes the running servers' quorum away and moves their clocks. To the store that looks

@@ -179,7 +179,7 @@ func hello(c *conn, args [][]byte) error {
 
 // reset restores the connection's initial state.
 func reset(c *conn, _ [][]byte) error {
-	c.hub.leave(c)
+	c.unsubscribeAll()
 	c.transaction, c.watches = nil, nil
 	c.database, c.stale, c.mute = 0, false, replyOn
 	c.setProtocol(2)

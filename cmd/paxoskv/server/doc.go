@@ -13,9 +13,11 @@
 // A plain TCP connection that keeps sending common commands moves to the event loop of the
 // replica, which then does all four steps (loop.go, package eventloop).
 //
-// A blocking command waits in the store, and its connection collects the reply (block.go).
+// A blocking command waits in the store, and its connection collects the reply (block.go,
+// follow.go).
 // Pub/Sub messages go through the log, and each replica delivers them to its own subscribers
-// (hub.go) through per-client queues (outbox.go). It also invalidates its own clients' caches
+// (hub.go) through per-client queues (outbox.go). Subscriptions begin and end at log entries too,
+// and the store counts them (registry.go). Each replica also invalidates its own clients' caches
 // (tracking.go). Commands about clients and subscribers query all replicas (notes.go), as does
 // full-disk detection (disk.go). An export streams a copy-on-write snapshot (export.go).
 //
@@ -25,5 +27,6 @@
 // have two more ports, on which it is only a Sentinel or only a read-only copy (ports.go).
 //
 // Without a quorum, requests fail at once. If the quorum is lost with a write in flight, its
-// outcome may be unknown, and then the connection is closed.
+// outcome may be unknown, and then the connection is closed. Once it is back, the server lets the
+// store's clock catch up before it serves again (catchup.go).
 package server

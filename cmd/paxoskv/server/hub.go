@@ -3,7 +3,6 @@ package server
 import (
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/tidwall/btree"
@@ -13,9 +12,9 @@ import (
 
 // Kinds of subscriptions.
 const (
-	ordinary = iota // to a channel
-	pattern         // to all channels that match
-	sharded         // to a channel of SPUBLISH
+	ordinary = store.ToChannel
+	pattern  = store.ToPattern
+	sharded  = store.ToShard
 )
 
 // subscriptions has the names that a client has subscribed to, by kind.
@@ -26,75 +25,45 @@ func (s *subscriptions) subscribed() int {
 	return len(s[ordinary]) + len(s[pattern]) + len(s[sharded])
 }
 
-// hub indexes this replica's subscribers. Its mutex also guards their conn.subscriptions and
-// conn.protocol.
+// hub indexes this replica's subscribers. Its mutex also guards their conn.protocol.
 type hub struct {
 	mu    sync.Mutex
 	names [3]map[string]map[*conn]struct{}
-	// patterns indexes names[pattern] by prefixLength, so that publish visits only the patterns
-	// whose literal prefix matches the channel.
+	// patterns indexes names[pattern] by store.LiteralPrefix, so that publish visits only the
+	// patterns whose literal prefix matches the channel.
 	patterns [maxIndexedPrefix + 1]btree.Set[string]
+
+	uncounted map[store.Topic]int // keys whose counts in the store are outdated: see takeCounts
+	changed   chan struct{}       // signalled when it gets one
 }
 
-const maxIndexedPrefix = 64
+const maxIndexedPrefix = store.MaxIndexedPrefix
 
 // subscriptionSize is the memory overhead of a subscription.
 const subscriptionSize = 256
 
-// prefixLength returns how many leading bytes of a pattern are literal, up to maxIndexedPrefix.
-func prefixLength(glob string) int {
-	glob = glob[:min(len(glob), maxIndexedPrefix)]
-	if n := strings.IndexAny(glob, `*?[\`); n >= 0 {
-		return n
-	}
-	return len(glob)
-}
-
-func (h *hub) subscribe(c *conn, kind int, name string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+// add begins a subscription. The caller holds mu.
+func (h *hub) add(c *conn, kind int, name string) {
 	if h.names[kind] == nil {
 		h.names[kind] = map[string]map[*conn]struct{}{}
 	}
 	if h.names[kind][name] == nil {
 		h.names[kind][name] = map[*conn]struct{}{}
 		if kind == pattern {
-			h.patterns[prefixLength(name)].Insert(name)
+			h.patterns[store.LiteralPrefix(name)].Insert(name)
 		}
 	}
-	if c.subscriptions[kind] == nil {
-		c.subscriptions[kind] = map[string]struct{}{}
-	}
-	if _, has := c.subscriptions[kind][name]; !has {
-		c.subscriptionBytes += len(name) + subscriptionSize
-	}
 	h.names[kind][name][c] = struct{}{}
-	c.subscriptions[kind][name] = struct{}{}
-	c.outbox.open = true
 	c.outbox.hold()
 }
 
-func (h *hub) unsubscribe(c *conn, kind int, name string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if _, has := c.subscriptions[kind][name]; has {
-		c.subscriptionBytes -= len(name) + subscriptionSize
-	}
-	delete(c.subscriptions[kind], name)
+// remove ends a subscription. The caller holds mu.
+func (h *hub) remove(c *conn, kind int, name string) {
 	delete(h.names[kind][name], c)
 	if len(h.names[kind][name]) == 0 {
 		delete(h.names[kind], name)
 		if kind == pattern {
-			h.patterns[prefixLength(name)].Delete(name)
-		}
-	}
-}
-
-// leave ends all subscriptions of a client.
-func (h *hub) leave(c *conn) {
-	for kind, names := range c.subscriptions {
-		for name := range names {
-			h.unsubscribe(c, kind, name)
+			h.patterns[store.LiteralPrefix(name)].Delete(name)
 		}
 	}
 }

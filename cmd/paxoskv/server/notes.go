@@ -481,10 +481,10 @@ func isPublish(args [][]byte) bool {
 const receiversQuery = "heard"
 
 // runCounting runs a write request, and corrects its PUBLISH replies to count the subscribers of
-// all replicas. One query covers the whole request.
+// all replicas, unless the store does. One query covers the whole request.
 func (s *Server) runCounting(r store.Request) (store.Result, error) {
 	commands := r.Commands
-	publishes := slices.ContainsFunc(commands, isPublish)
+	publishes := slices.ContainsFunc(commands, isPublish) && !s.storeCountsAll()
 	if publishes && !s.others.enabled.Load() {
 		s.broadcast(store.Note([]byte(noteAnswer))) // checks whether the feature level has risen
 	}

@@ -10,14 +10,16 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/cmd/paxoskv/store"
 	"wirepaxos/paxos/cluster"
 )
 
-// startAsking starts a trio at level 1 whose replicas wait for each other as long as the test does.
+// startAsking starts a trio whose replicas ask each other for the receivers of a message, and wait
+// for each other as long as the test does.
 func startAsking(t *testing.T) *trio {
 	t.Helper()
-	all := startRising(t, 0, nil)
+	all := startRisingTo(t, feature.Subscribers-1, 0, nil)
 	all.expectEachOther()
 	return all
 }
@@ -82,8 +84,16 @@ func TestSubscribersOfAllReplicas(t *testing.T) {
 	all.subscriber(2, "PSUBSCRIBE n*")
 	all.subscriber(2, "PSUBSCRIBE x*")
 	all.subscriber(2, "SSUBSCRIBE shard")
+	all.expectSubscribers(":0")
+	all.level.Store(feature.Subscribers)
+	all.dial(0).expect("PUBLISH news hi => :5")
+	all.awaitRegistered()
+	all.expectSubscribers(":5")
+}
+
+func (c *trio) expectSubscribers(inScript string) {
 	for i := range 3 {
-		all.dial(i).expect(`
+		c.dial(i).expect(`
 			PUBLISH news hi => :5
 			publish sport hi => :1
 			PUBLISH other hi => :0
@@ -104,7 +114,7 @@ func TestSubscribersOfAllReplicas(t *testing.T) {
 			PUBSUB NUMPAT => +QUEUED
 			MGET a b => +QUEUED
 			PUBLISH news hi => +QUEUED
-			EXEC => *5 :1 :0 :2 *2 $-1 $-1 :5
+			EXEC => *5 :1 ` + inScript + ` :2 *2 $-1 $-1 :5
 			WATCH a => +OK
 			SET a 1 => +OK
 			DEL a => :1

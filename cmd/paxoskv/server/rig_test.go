@@ -36,11 +36,12 @@ type trio struct {
 	controls []string // sockets
 	stopped  int
 
+	level         atomic.Uint32
 	rise, applied atomic.Uint64 // positions in the log
 	unfinished    atomic.Uint64 // results of any replica that have store.Unfinished
 }
 
-// machine is a store that uses the highest feature level from log position trio.rise on.
+// machine is a store that uses trio.level from log position trio.rise on.
 type machine struct {
 	*store.Store
 	all *trio
@@ -48,7 +49,7 @@ type machine struct {
 
 func (m machine) Apply(c replica.Command) []byte {
 	if c.Position >= m.all.rise.Load() {
-		c.Level = store.Level
+		c.Level = m.all.level.Load()
 	}
 	m.all.applied.Store(max(m.all.applied.Load(), c.Position))
 	result := m.Store.Apply(c)
@@ -71,7 +72,13 @@ func start(t *testing.T, change func(c *Config)) *trio {
 
 func startRising(t *testing.T, rise uint64, change func(c *Config)) *trio {
 	t.Helper()
+	return startRisingTo(t, store.Level, rise, change)
+}
+
+func startRisingTo(t *testing.T, level uint32, rise uint64, change func(c *Config)) *trio {
+	t.Helper()
 	all := &trio{t: t}
+	all.level.Store(level)
 	all.rise.Store(rise)
 	var listeners []net.Listener
 	for i := range 3 {

@@ -8,16 +8,18 @@ import (
 	"strconv"
 	"strings"
 
+	"wirepaxos/cmd/paxoskv/internal/sentinel"
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/internal/wait"
 )
 
 var subscriptionCommands = []command{
-	row("subscribe", -2, whileSubscribed, subscribe(ordinary)),
-	row("psubscribe", -2, whileSubscribed, subscribe(pattern)),
-	row("ssubscribe", -2, whileSubscribed, subscribe(sharded)),
-	row("unsubscribe", -1, whileSubscribed, unsubscribe(ordinary)),
-	row("punsubscribe", -1, whileSubscribed, unsubscribe(pattern)),
-	row("sunsubscribe", -1, whileSubscribed, unsubscribe(sharded)),
+	row("subscribe", -2, whileSubscribed|subscribes, subscribe(ordinary)),
+	row("psubscribe", -2, whileSubscribed|subscribes, subscribe(pattern)),
+	row("ssubscribe", -2, whileSubscribed|subscribes, subscribe(sharded)),
+	row("unsubscribe", -1, whileSubscribed|subscribes, unsubscribe(ordinary)),
+	row("punsubscribe", -1, whileSubscribed|subscribes, unsubscribe(pattern)),
+	row("sunsubscribe", -1, whileSubscribed|subscribes, unsubscribe(sharded)),
 	row("pubsub", -2, parent, nil),
 	clusterWide("pubsub|channels", -2, writeChannels),
 	clusterWide("pubsub|shardchannels", -2, writeChannels),
@@ -50,11 +52,8 @@ func subscribe(kind int) func(*conn, [][]byte) error {
 			return errSearch
 		}
 		for _, name := range args[1:] {
-			c.hub.subscribe(c, kind, string(name))
+			c.subscribe(kind, string(name))
 			c.notice(args[0], name, kind)
-		}
-		if !c.isSentinel() {
-			c.server.announceLive()
 		}
 		return nil
 	}
@@ -72,11 +71,92 @@ func unsubscribe(kind int) func(*conn, [][]byte) error {
 			}
 		}
 		for _, name := range names {
-			c.hub.unsubscribe(c, kind, string(name))
+			c.unsubscribe(kind, string(name))
 			c.notice(args[0], name, kind)
 		}
 		return nil
 	}
+}
+
+// subscribe and unsubscribe change what the client is told. The hub follows in commitSubscriptions,
+// before any reply leaves.
+func (c *conn) subscribe(kind int, name string) {
+	if _, has := c.subscriptions[kind][name]; has {
+		return
+	}
+	if c.subscriptions[kind] == nil {
+		c.subscriptions[kind] = map[string]struct{}{}
+	}
+	c.subscriptions[kind][name] = struct{}{}
+	c.subscriptionBytes += len(name) + subscriptionSize
+	c.outbox.open = true
+	topic := store.Topic{Kind: kind, Name: name}
+	c.uncommitted = append(c.uncommitted, subscriptionChange{Topic: topic, begins: true})
+}
+
+func (c *conn) unsubscribe(kind int, name string) {
+	if _, has := c.subscriptions[kind][name]; !has {
+		return
+	}
+	delete(c.subscriptions[kind], name)
+	c.subscriptionBytes -= len(name) + subscriptionSize
+	topic := store.Topic{Kind: kind, Name: name}
+	c.uncommitted = append(c.uncommitted, subscriptionChange{Topic: topic})
+}
+
+func (c *conn) unsubscribeAll() {
+	for kind, names := range c.subscriptions {
+		for name := range names {
+			c.unsubscribe(kind, name)
+		}
+	}
+}
+
+// dropSubscriptions ends the subscriptions of a client that has gone.
+func (c *conn) dropSubscriptions() {
+	c.unsubscribeAll()
+	c.hub.apply(c, c.uncommitted, false)
+	c.uncommitted = nil
+}
+
+// commitSubscriptions makes the changes of a burst take effect, after every message that was
+// published before them. Without a quorum a new subscription waits, since few clients repeat one
+// that gets an error. It reports false if the client has gone meanwhile.
+func (c *conn) commitSubscriptions() bool {
+	s, changes := c.server, c.uncommitted
+	c.uncommitted = nil
+	isLocal := c.isSentinel() || s.replica == nil
+	apply := func() { c.hub.apply(c, changes, false) }
+	isOfLog := func(one subscriptionChange) bool {
+		return one.Kind != ordinary || !sentinel.IsEvent(one.Name)
+	}
+	begins := func(one subscriptionChange) bool { return one.begins && isOfLog(one) }
+	var gone chan struct{}
+	switch {
+	case isLocal || !slices.ContainsFunc(changes, isOfLog):
+		apply()
+	case !slices.ContainsFunc(changes, begins):
+		if !s.enrol(c, changes) {
+			apply()
+		}
+	default:
+		for !s.enrol(c, changes) && s.read(apply) != nil {
+			if gone == nil {
+				var stop func()
+				gone, stop = c.listen()
+				defer stop()
+			}
+			s.sleep(registryRetry)
+			if wait.Poll(gone) || s.ended.Err() != nil {
+				c.uncommitted = changes
+				return false
+			}
+		}
+	}
+	if !isLocal && c.subscribed() > 0 {
+		s.announceLive()
+	}
+	return true
 }
 
 // notice writes a (un)subscribe confirmation, even if the client has turned replies off.

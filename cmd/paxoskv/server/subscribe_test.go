@@ -146,7 +146,7 @@ func TestOneWriteForAnEntry(t *testing.T) {
 	defer here.Close()
 	s := New(Config{})
 	c := &conn{server: s, endpoint: &s.endpoint, Conn: there, protocol: 2}
-	s.hub.subscribe(c, ordinary, "a")
+	c.subscribe(ordinary, "a")
 	_ = c.write()
 	s.Store.Publish = func(toShard bool, channel, message []byte) int {
 		time.Sleep(time.Millisecond)
@@ -172,7 +172,7 @@ func TestPatternIndex(t *testing.T) {
 	names := []string{"", "*", "a", "ab", "a*", "b*", "a?", "*b", "[ab]b", `a\b`, `a\*`, `a\`,
 		"\xff*", long, long + "*", long + "b*", long + "c"}
 	for _, name := range names {
-		c.hub.subscribe(c, pattern, name)
+		c.hub.add(c, pattern, name)
 	}
 	for i, gone := range names {
 		for _, channel := range names {
@@ -186,8 +186,8 @@ func TestPatternIndex(t *testing.T) {
 				t.Errorf("%q matches %d of %q, want %d", channel, got, names[i:], want)
 			}
 		}
-		c.hub.unsubscribe(c, pattern, gone)
-		if c.hub.patterns[prefixLength(gone)].Contains(gone) {
+		c.hub.remove(c, pattern, gone)
+		if c.hub.patterns[store.LiteralPrefix(gone)].Contains(gone) {
 			t.Errorf("%q stays in the index", gone)
 		}
 	}

@@ -27,6 +27,7 @@ const (
 	crossProtocol                     // an HTTP line: close the connection
 	refuses                           // unsupported: it only returns an error
 	untimed                           // not for the slow log: secret, endless, or timed elsewhere
+	subscribes                        // it only changes the subscriptions: see commitSubscriptions
 )
 
 // tables has the commands by topic.

@@ -37,14 +37,16 @@ func TestWritesCoverHeldElements(t *testing.T) {
 		"EVAL redis.call('del','q')" + overBudget:    bothBack,
 		"EVAL redis.call('swapdb',0,1)" + overBudget: bothBack,
 	} {
-		t.Run(writes, func(t *testing.T) { newClient(t).play(holdsList + writes + showsList + want) })
+		script := holdsList + writes + showsList + want
+		t.Run(writes, func(t *testing.T) { newClient(t).play(script) })
 	}
 	for writes, want := range map[string]string{
 		"ZREM q c b": "*1 $1 a", "ZREMRANGEBYSCORE q (1 inf": "*1 $1 a", "ZUNIONSTORE q 1 p": "*0",
 		"ZREMRANGEBYLEX q - [a": "*1 $1 b", "ZREMRANGEBYRANK q 0 0": "*1 $1 b",
 		"ZREMRANGEBYRANK q 0 -9": bothBack, "ZREMRANGEBYSCORE q x 9": bothBack,
 	} {
-		t.Run(writes, func(t *testing.T) { newClient(t).play(holdsZset + writes + showsZset + want) })
+		script := holdsZset + writes + showsZset + want
+		t.Run(writes, func(t *testing.T) { newClient(t).play(script) })
 	}
 }
 
@@ -54,7 +56,7 @@ func TestDeletionsOfHeldElements(t *testing.T) {
 		XADD s 1 f v
 		`
 	for name, script := range map[string]string{
-		"a live client still gets its reply": holdsList + "FLUSHALL\ncollect 1 => *2 $1 q " + bothBack,
+		"a live client gets its reply": holdsList + "FLUSHALL\ncollect 1 => *2 $1 q " + bothBack,
 		"a moved element stays at its destination": `park 1 BRPOPLPUSH q to 0
 			RPUSH q a; DEL q
 			cancel 1

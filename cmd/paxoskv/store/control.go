@@ -22,6 +22,8 @@ func (s *dataset) control() bool {
 		s.claim(&d)
 	case string(name) == clockCommand && s.level >= feature.CatchUp:
 		s.takeReading(&d)
+	case string(name) == subscribersCommand && s.level >= feature.Subscribers:
+		s.updateSubscribers(&d)
 	default:
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/paxos/replica"
 )
 
@@ -140,7 +141,7 @@ func TestEmptyTransaction(t *testing.T) {
 }
 
 func TestPublish(t *testing.T) {
-	c := newClient(t)
+	c := atLevel(t, feature.Subscribers-1)
 	c.expect("PUBLISH news hello => :0")
 	var receivers []string
 	c.dataset.Publish = func(sharded bool, channel, message []byte) int {
@@ -156,7 +157,7 @@ func TestPublish(t *testing.T) {
 // A replica's number of subscribers does not affect the commands after a PUBLISH.
 func TestPublishInFullReply(t *testing.T) {
 	for _, receivers := range []int{1, 1e9} {
-		c := newClient(t)
+		c := atLevel(t, feature.Subscribers-1)
 		c.maxReplies = 40
 		c.dataset.Publish = func(bool, []byte, []byte) int { return receivers }
 		c.do("SET a " + strings.Repeat("x", 29))

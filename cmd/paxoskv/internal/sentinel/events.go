@@ -16,6 +16,15 @@ import (
 // SwitchChannel announces a new master.
 const SwitchChannel = "+switch-master"
 
+// IsEvent reports whether a channel is one of those on which the Sentinel publishes.
+func IsEvent(channel string) bool {
+	switch channel {
+	case SwitchChannel, "+odown", "+sdown", "-sdown", "+slave", "+sentinel", "+reboot":
+		return true
+	}
+	return false
+}
+
 // topology is the servers that the clients of one port know of.
 type topology struct {
 	primary             peer

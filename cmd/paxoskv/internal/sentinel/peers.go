@@ -124,6 +124,12 @@ func (p *peers) get(node uint16) peer {
 	return *cmp.Or(p.all[node], &peer{node: node, health: down})
 }
 
+// IsUp reports whether another replica's heartbeats say that it serves.
+func (s *Sentinel) IsUp(node uint16) bool {
+	h := s.peers.get(node).health
+	return h == up || h == isPrimary
+}
+
 // Addresses returns the addresses of the other replicas.
 func (s *Sentinel) Addresses() (addresses []string) {
 	for _, other := range s.peers.known() {
