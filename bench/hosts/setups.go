@@ -129,6 +129,8 @@ func (m *measurement) jobs(s *setup, load rig.Load) ([]*job, error) {
 			if j.IsClient {
 				j.Key = []byte(clientKeys.String())
 			}
+		} else {
+			j.Args = append(j.Args, "--insecure") // the values are made up
 		}
 		if j.IsClient {
 			j.Args = append(j.Args, sweepFlags(load, s.steps)...)

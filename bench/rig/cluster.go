@@ -253,6 +253,8 @@ func (p *Process) command() {
 		"--nice", strconv.Itoa(config.Nice)}
 	if key := KeyIn(p.cluster.Dir, p.IsClient && len(p.Nodes) == 1); key != "" {
 		p.Args = append(p.Args, "--key", key)
+	} else {
+		p.Args = append(p.Args, "--insecure") // the values are made up
 	}
 	if config.Stages > 0 {
 		p.Args = append(p.Args, "--stages", strconv.FormatUint(uint64(config.Stages), 10))

@@ -33,7 +33,7 @@ func (p *Process) startHere() error {
 		Client:  &ClientConfig{Load: c.Config.Load, Progress: c.Config.Output, Linger: true},
 		Machine: c.Config.Machine, Sampled: c.Config.Load.Sampled, WriteTime: c.Config.WriteTime,
 		Spec: func(*cluster.File) node.Spec {
-			s := node.Spec{StateDir: c.stateIn(c.Dir), Core: node.CoreOfFile}
+			s := node.Spec{StateDir: c.stateIn(c.Dir), Core: node.CoreOfFile, Insecure: true}
 			if c.Config.Verbose != nil {
 				s.Notice = func(n node.Notice) {
 					fmt.Fprintf(c.Config.Verbose, "%v %d: %v\n", n.Role, n.Node, n.Event)

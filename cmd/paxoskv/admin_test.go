@@ -93,11 +93,19 @@ func TestLongNoSocketToName(t *testing.T) {
 		}
 	}
 
+	bootstrap := systemtest.Start(t, s.command("admin bootstrap --id 1"))
+	await(t, "the command names the missing node",
+		func() bool { return strings.Contains(bootstrap.Said(), waits) })
 	second := serve(2, peers+" --id 2")
+	await(t, "the command ends", bootstrap.Ended)
+	if !strings.Contains(bootstrap.Said(), "a new cluster has begun") {
+		t.Fatal(bootstrap.Said())
+	}
+	s.says("admin bootstrap --id 2", "exists already: nothing was changed")
 	s.says("admin members list", "paxoskv  1     0x", "paxoskv  2     0x", "choose one with --id")
 	s.says("admin members list --id 3", "no such node")
 	out := s.says("admin members add --id 2 "+address(3, 10_000), "/etc/wirepaxos/paxoskv-3.env",
-		"PAXOSKV_PEERS=1=", "PAXOSKV_NO_BOOTSTRAP=true", "--now paxoskv@3")
+		"PAXOSKV_PEERS=1=", "--now paxoskv@3")
 	flags, _, _ := strings.Cut(out[strings.Index(out, "--peers"):], "\n")
 	third := serve(3, flags)
 	s.says("top --once", "3 of 3 acceptors vote", "paxoskv-1\n", "paxoskv-3\n")

@@ -100,7 +100,7 @@ func TestEncryptionIsTheDefaultWithPeers(t *testing.T) {
 	peers := p.address(10000) + "," + p.address(10001) + "," + p.address(10002)
 	for i := range p.replicas {
 		p.replicas[i] = systemtest.Start(t, command("serve", "--peers", peers,
-			"--id", fmt.Sprint(i+1),
+			"--id", fmt.Sprint(i+1), "--bootstrap",
 			"--key", p.writeKey(i, ""), "--listen", p.address(i), "--control", p.control(i),
 			"--state-dir", filepath.Join(p.state, fmt.Sprint("peer", i+1)), "--set", "window=4096",
 			"--set", fmt.Sprint("leader_timeout=", leaderTimeout)))

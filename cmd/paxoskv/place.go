@@ -19,6 +19,7 @@ import (
 type placeFlags struct {
 	source        peers.Flags
 	noFound, join bool
+	bootstrap     bool
 	iface, bind   string
 	queue, core   int
 	socket        *sockets.Socket // is told what the start waits for
@@ -26,6 +27,7 @@ type placeFlags struct {
 
 func (p *placeFlags) add(c *cobra.Command) {
 	p.source.Add(c, "cluster.toml", `cluster file, the same on all machines: see "wirepaxos cluster"`)
+	peers.AddBootstrap(c, &p.bootstrap)
 	peers.AddNoBootstrap(c, &p.noFound)
 	peers.AddJoin(c, &p.join)
 	peers.AddBind(c, &p.bind)
@@ -39,6 +41,9 @@ func (p *placeFlags) add(c *cobra.Command) {
 // load sets File, Node and StateDir. With --peers it waits for the cluster to bootstrap.
 func (p *placeFlags) load(c *cobra.Command, o *server.Options) error {
 	f, err := p.source.Load(o.Warn)
+	if err == nil {
+		err = f.CheckDurable()
+	}
 	if err != nil {
 		return err
 	}
@@ -64,7 +69,8 @@ func (p *placeFlags) load(c *cobra.Command, o *server.Options) error {
 	}
 	s, err := node.Found(c.Context(), node.Spec{File: f, Nodes: []uint16{o.Node},
 		StateDir: o.StateDir, KeyFile: o.KeyFile, Core: node.CoreOfFile, Warn: o.Warn, Log: o.Log,
-		Join: p.join, Waits: p.socket.WaitsAs(o.Node)}, p.noFound)
+		Join: p.join, Waits: p.socket.WaitsAs(o.Node), Bootstrap: p.bootstrap,
+		Permit: p.socket.Permit(), Insecure: o.Insecure}, p.noFound)
 	p.socket.Reads(o.StateDir)
 	o.File, o.Node, o.Join = s.File, s.Nodes[0], p.join
 	return err

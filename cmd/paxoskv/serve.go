@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/cmd/paxoskv/server"
 	"wirepaxos/cmd/usage"
 	"wirepaxos/internal/wait"
@@ -32,8 +33,8 @@ func newServe() *cobra.Command {
 		Long:  serveText,
 		Example: `  paxoskv serve --peers kv1.example,kv2.example,kv3.example \
       --key cluster.key --listen :6379 --password-file secret
-  paxoskv serve --config cluster.toml --id 1
-  paxoskv serve --peers MAC1,MAC2,MAC3 -i eth1 --queue 0 --core 2   # AF_XDP`,
+  paxoskv serve --config cluster.toml --id 1 --key cluster.key
+  paxoskv serve --peers MAC1,MAC2,MAC3 --key cluster.key --core 2   # AF_XDP`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			o.MaxMemory, err = parseBytes(memory)
@@ -72,6 +73,7 @@ func newServe() *cobra.Command {
 	f.StringVar(&o.KeyFile, "key", "",
 		"key file to authenticate and encrypt the replicas' frames, read again on SIGHUP: "+
 			"see \"paxoskv key\"")
+	peers.AddInsecure(c, &o.Insecure)
 	f.StringVar(&o.Cert, "tls-cert", "",
 		"PEM file with the certificate to serve clients over TLS, read again on SIGHUP")
 	f.StringVar(&o.Key, "tls-key", "", "PEM file with its key")
@@ -114,8 +116,10 @@ func withLimits(c *cobra.Command, o *server.Options) *cobra.Command {
 
 func groupServeFlags(c *cobra.Command) {
 	usage.GroupFlags(c, "Common", "peers key listen password-file state-dir max-memory http")
-	usage.GroupFlags(c, "Cluster", "config id storage set join no-bootstrap hold-level verify-every")
-	usage.GroupFlags(c, "Network between replicas", "interface queue core bind shared-memory")
+	usage.GroupFlags(c, "Cluster",
+		"config id storage set join bootstrap no-bootstrap hold-level verify-every")
+	usage.GroupFlags(c, "Network between replicas",
+		"interface queue core bind shared-memory insecure")
 	usage.GroupFlags(c, "Clients", `tls-cert tls-key maxclients idle-timeout maxmemory-clients
 		client-output-buffer-limit client-query-buffer-limit`)
 	usage.GroupFlags(c, "Sentinel", "sentinel-listen read-only-listen announce master-name")

@@ -29,7 +29,7 @@ type machine struct {
 
 	// The command line stays as at the first start, also without a disk, until the machine retires.
 	peers   string // "": it has no --peers
-	founder bool   // it has no --no-found
+	founder bool   // it keeps --bootstrap, as if that was left in its unit
 
 	process   *child.Process // nil: it is off
 	pid       int
@@ -153,8 +153,8 @@ func (s *soak) start(machines ...*machine) {
 			"--control", m.control, "--state-dir", m.dir}, s.flags...)...)
 		if m.peers != "" {
 			c.Args = append(c.Args, "--peers", m.peers)
-			if !m.founder {
-				c.Args = append(c.Args, "--no-found")
+			if m.founder {
+				c.Args = append(c.Args, "--bootstrap")
 			}
 		}
 		if s.unprivileged {

@@ -35,7 +35,7 @@ func startLone(t *testing.T, setUp string, flags ...string) *lone {
 		secretFile: writeFile(t, "secret", "first\n")}
 	c := command(append([]string{"serve", "--peers", local(port + 10_000), "--state-dir", dir,
 		"--listen", l.address, "--http", l.http, "--control", l.socket, "--password-file",
-		l.secretFile}, flags...)...)
+		l.secretFile, "--bootstrap", "--insecure"}, flags...)...)
 	shell := exec.Command("sh", append([]string{"-c", setUp + `; exec "$0" "$@"`}, c.Args...)...)
 	shell.Env = c.Env
 	l.Process = systemtest.Start(t, shell)

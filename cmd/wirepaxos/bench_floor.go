@@ -133,7 +133,7 @@ func newFloorClient() *cobra.Command {
 func hideFromFloor(c *cobra.Command) {
 	for name := range strings.FieldsSeq(`no-bootstrap state-dir key control http batch multicast
 		heartbeat leader-timeout stages lock-memory dma-latency fifo gc strict quiet log
-		rate arrivals values progress experiment`) {
+		rate arrivals values progress experiment bootstrap insecure`) {
 		_ = c.Flags().MarkHidden(name) // a replica lacks the load flags
 	}
 }

@@ -102,7 +102,9 @@ func newClient() *cobra.Command {
 		"address of a \"wirepaxos relay\" to load; relay: its default address")
 	o.add(command)
 	f.Lookup("join").Hidden = true // a client neither joins nor bootstraps
+	f.Lookup("bootstrap").Hidden = true
 	f.Lookup("no-bootstrap").Hidden = true
+	f.Lookup("insecure").Hidden = true
 	f.Lookup("control").Usage = `Unix socket for the commands "status" and "top" (default: none)`
 	l.add(f, &c.Load)
 	l.addSweep(command, "clients or rate")

@@ -105,7 +105,7 @@ func newClusterNew() *cobra.Command {
 				if from != "" || groups != 0 {
 					return errors.New("--local takes neither --from nor --groups: give one of them")
 				}
-				return printLocal(local)
+				return printLocal(local, &source)
 			}
 			f, err := newFile(&source, from, dirs)
 			if err != nil {
@@ -133,8 +133,8 @@ func newClusterNew() *cobra.Command {
 	source.AddList(c)
 	for _, name := range []string{"peers", "storage", "set"} {
 		c.MarkFlagsMutuallyExclusive(name, "from")
-		c.MarkFlagsMutuallyExclusive(name, "local")
 	}
+	c.MarkFlagsMutuallyExclusive("peers", "local")
 	usage.GroupFlags(c, "Common", "local peers storage set groups from")
 	usage.GroupFlags(c, `Older form of "cluster recover"`, "state keep before drill")
 	return c
@@ -149,7 +149,8 @@ func newFile(source *peers.Flags, from string, dirs *node.StateDirs) (*cluster.F
 	if source.List != "" {
 		return source.Load(warn)
 	}
-	f.Nodes, f.Encrypt, f.MaxValue = cluster.Replicas(3), true, paxos.MaxValueBytes
+	f.Nodes = cluster.Replicas(3)
+	f.Storage, f.MaxValue = cluster.StorageWAL, paxos.MaxValueBytes
 	for i := range f.Nodes {
 		f.Nodes[i].Interface = "eth1"
 		f.Nodes[i].MAC = cluster.MAC{2, 0, 0, 0, 0, byte(i + 1)}

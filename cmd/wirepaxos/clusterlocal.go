@@ -5,18 +5,23 @@ import (
 	"os"
 	"path/filepath"
 
+	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
 
 // printLocal prints a cluster file for this machine to standard output. The commands that start the
 // cluster go to standard error, so that the file can be redirected.
-func printLocal(replicas int) error {
+func printLocal(replicas int, source *peers.Flags) error {
 	if replicas < 1 || replicas > paxos.MaxAcceptors {
 		return fmt.Errorf("--local %d: want 1 to %d replicas", replicas, paxos.MaxAcceptors)
 	}
 	f, err := cluster.LocalFile(replicas)
 	if err != nil {
+		return err
+	}
+	f.Storage = cluster.StorageWAL
+	if err := source.Apply(f); err != nil {
 		return err
 	}
 	path, err := outputPath()

@@ -23,13 +23,13 @@ func addExperiment(flags *pflag.FlagSet, on *bool) {
 // asExperiment gives a cluster the storage, the id and the identities of an experiment. A cluster
 // without an id generates the last two when it bootstraps.
 func asExperiment(f *cluster.File, flags *pflag.FlagSet) error {
-	if flags.Changed("peers") && !flags.Changed("storage") {
+	if !f.NamesStorage() {
 		f.Storage = cluster.StorageMemory
 	}
 	switch {
 	case f.Storage != cluster.StorageMemory:
-		return fmt.Errorf("--experiment: %s has storage %q, and an experiment keeps nothing: add "+
-			"--storage memory", f.Name, f.Storage)
+		return fmt.Errorf("--experiment keeps nothing, and the storage is set to %q: leave one out",
+			f.Storage)
 	case flags.Changed("state-dir"), flags.Changed("join"):
 		return errors.New("--experiment is a cluster of its own: leave --state-dir and --join out")
 	case f.Cluster == 0:

@@ -11,7 +11,8 @@ const placeFlags = "id config peers interface queue core busy-poll experiment"
 
 // groupNodeFlags groups the flags of nodeFlags that are in no group yet.
 func groupNodeFlags(c *cobra.Command) {
-	usage.GroupFlags(c, "Cluster", "key state-dir storage set node group join no-bootstrap")
+	usage.GroupFlags(c, "Cluster",
+		"key insecure state-dir storage set node group join bootstrap no-bootstrap")
 	usage.GroupFlags(c, "Network", "transport link bind mode mtu chunk hugepages multicast udp-segment")
 	usage.GroupFlags(c, "Protocol", "batch heartbeat leader-timeout hold-level")
 	usage.GroupFlags(c, "CPU and memory", "idle nice fifo dma-latency lock-memory gc strict")

@@ -131,16 +131,16 @@ func TestKeyFaults(t *testing.T) {
 	}
 }
 
-// New cluster files encrypt. One that is made from an old file stays readable for its release.
+// New cluster files encrypt unless they are told not to, and say which.
 func TestNewClustersEncrypt(t *testing.T) {
 	tier.System(t)
 	t.Parallel()
 	const old = "../../paxos/cluster/testdata/released/cluster.toml"
 	for flags, want := range map[string]bool{"": true, "--peers a,b,c": true,
-		"--set encrypt=false": false, "--from " + old: false} {
+		"--set encrypt=false": false, "--from " + old: true} {
 		_, text, stderr := runProgram(t, strings.Fields("cluster new "+flags)...)
 		f, _, err := cluster.Parse("cluster.toml", []byte(text))
-		if err != nil || f.Encrypt != want || strings.Contains(text, "\nencrypt") != want {
+		if err != nil || f.Encrypt != want || !strings.Contains(text, "\nencrypt") {
 			t.Errorf("cluster new %s: %v %s\n%s", flags, err, stderr, text)
 		}
 	}

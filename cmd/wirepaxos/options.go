@@ -20,6 +20,7 @@ import (
 type nodeFlags struct {
 	source                 peers.Flags
 	noFound, join          bool
+	bootstrap, insecure    bool
 	state                  string
 	experiment             bool
 	scratch                string // the state directory of an experiment
@@ -61,7 +62,9 @@ func (o *nodeFlags) add(c *cobra.Command) {
 	o.command, o.flags = c, flags
 	o.source.Add(c, "cluster.toml",
 		"cluster file: cluster.toml, or a paxos.conf of Kernel Paxos or libpaxos")
+	peers.AddBootstrap(c, &o.bootstrap)
 	peers.AddNoBootstrap(c, &o.noFound)
+	peers.AddInsecure(c, &o.insecure)
 	peers.AddJoin(c, &o.join)
 	peers.AddBind(c, &o.bind)
 	flags.StringVar(&o.ids, "id", "",
@@ -239,7 +242,8 @@ func (o *nodeFlags) spec(f *cluster.File, several bool) node.Spec {
 		group = fmt.Sprintf("group %d: ", f.Group)
 	}
 	s := node.Spec{StateDir: o.state, KeyFile: o.key, Core: node.CoreOfFile, Hold: o.hold.spec(),
-		Parks: true, HoldLevel: o.holdLevel, Join: o.join}
+		Parks: true, HoldLevel: o.holdLevel, Join: o.join,
+		Bootstrap: o.bootstrap || o.experiment, Insecure: o.insecure || o.experiment}
 	s.Warn = func(format string, args ...any) {
 		warn(group+format, args...)
 	}

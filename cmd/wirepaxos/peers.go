@@ -36,6 +36,7 @@ func (o *nodeFlags) found(f *cluster.File, role cluster.Roles) (*cluster.File, [
 	}
 	s := o.spec(f, false)
 	s.File, s.Nodes, s.Waits = f, ids, o.socket.WaitsAs(ids[0])
+	s.Permit = o.socket.Permit()
 	founded, err := wait.Call(ctx, func() (node.Spec, error) {
 		return node.Found(ctx, s, o.noFound)
 	})

@@ -84,6 +84,7 @@ func (f *fleet) start(id int, line string) {
 	if f.lab == nil {
 		p.Start()
 	} else {
+		p.Cmd.Args = append(p.Cmd.Args, "--insecure")
 		p.startIn(f.lab, fmt.Sprint("m", id))
 	}
 }
@@ -101,6 +102,8 @@ func (f *fleet) found() {
 	for id := 1; id <= 3; id++ {
 		f.start(id, "replica"+f.peers(id, 3))
 	}
+	f.await("node 1 waits", func() bool { return f.running[1].Said() != "" })
+	f.admin(1, "bootstrap SOCKET")
 	f.awaitVoters(1, 2, 3)
 }
 

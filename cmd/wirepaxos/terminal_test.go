@@ -92,7 +92,7 @@ func TestLongTopInATerminal(t *testing.T) {
 	screen, tty := openTerminal(t)
 	defer tty.Close()
 	replica := newProgram(t, "replica", "--peers", fmt.Sprint("127.0.0.1:", port+10_000),
-		"--state-dir", dir)
+		"--state-dir", dir, "--bootstrap")
 	top := newProgram(t, "top")
 	replica.Cmd.Env = append(replica.Cmd.Env, sockets.Variable+"="+dir)
 	top.Cmd.Env = append(top.Cmd.Env, sockets.Variable+"="+dir, "TERM=xterm")

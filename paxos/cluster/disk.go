@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -96,6 +97,31 @@ func (d hostDisk) unlink(path string, do func() error) error {
 }
 
 func (hostDisk) SyncDir(dir string) error { return atomicfile.SyncDir(dir) }
+
+// syncNewDir makes an empty directory durable, whoever has created it: it syncs the directories
+// above it on its file system. Otherwise a power cut may take it away with all synced files.
+func syncNewDir(d Disk, dir string) error {
+	if names, err := d.List(dir); err != nil || len(names) > 0 {
+		return nil // the first use of the directory reports an error
+	}
+	for ; hasParent(dir); dir += "/.." { // not filepath.Dir: the path may have symbolic links
+		err := d.SyncDir(dir + "/..")
+		if err != nil && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, unix.EROFS) {
+			return err
+		}
+	}
+	return nil
+}
+
+// hasParent reports whether a directory has another above it on its file system.
+func hasParent(dir string) bool {
+	own, err := os.Stat(dir)
+	parent, parentErr := os.Stat(dir + "/..")
+	if err != nil || parentErr != nil || os.SameFile(own, parent) {
+		return false
+	}
+	return own.Sys().(*syscall.Stat_t).Dev == parent.Sys().(*syscall.Stat_t).Dev
+}
 
 // lockFile opens and locks path for this process. The lock (flock(2)) ends with the process, also
 // after kill -9. Close the file with forksafe.CloseLocked.

@@ -48,7 +48,7 @@ type File struct {
 	Multicast  bool       // one frame to the group's address replaces one for each process
 	Casting    Casting    `toml:"-"`
 	RingFrames int        `toml:"-"` // size of a shared-memory ring, same at both ends; 0: 2,048
-	Encrypt    bool       // nodes with a key encrypt their frames; release 0.2.0 drops those
+	Encrypt    bool       // nodes with a key encrypt their frames
 	Batch      Batch
 	Storage    Storage
 	Idle       Idle
@@ -82,6 +82,8 @@ type File struct {
 
 	bootstraps bool // Cluster may be 0: the replicas bootstrap the cluster (peers.go)
 	laterGroup bool // it is the view of a group other than the first
+
+	namesStorage bool // Set has chosen the storage
 }
 
 // Timing holds the periods and time limits of the protocol.
@@ -148,6 +150,7 @@ func defaults() *File {
 		Chunk:       SmallChunk,
 		Hugepages:   HugepagesAuto,
 		BusyPoll:    BusyPollOff,
+		Encrypt:     true,
 		Batch:       BatchInstance,
 		Storage:     StorageMemory,
 		Idle:        IdleAuto,

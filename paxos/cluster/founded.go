@@ -6,16 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
-	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/paxos/internal/found"
 )
 
 // The pin is the bootstrap state of a directory's node. It is written to founded.pin, since the
 // cluster id in the name of a record follows from it. The record of the node's first group then
-// takes it over. So founded.pin is the newer one while it exists.
+// takes it over. So founded.pin is the newer pin of its cluster while it exists. pins.go chooses
+// among the pins of several clusters.
 
 const foundedBase = "founded"
 
@@ -58,19 +59,9 @@ func (s *State) readPin() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(data) > 0 {
-		return data, nil
-	}
-	for _, base := range slices.Sorted(maps.Keys(all)) {
-		pin := all[base].values[keyPin]
-		if pin == "" {
-			continue
-		}
-		if _, err := s.sibling(base).readFile(unpinnedEnding); errors.Is(err, fs.ErrNotExist) {
-			return withSum([]byte(pin)), nil
-		} else if err != nil {
-			return nil, err
-		}
+	pin, err := s.choosePin(data, all)
+	if pin != nil || err != nil {
+		return pin, err
 	}
 	if s.Lost() {
 		return nil, fs.ErrNotExist
@@ -93,6 +84,9 @@ func (s *State) allRecords() (map[string]*record, error) {
 func (s *State) writePin(pin []byte) error {
 	if err := s.replaceFile(keyPin, writes(pin)); err != nil {
 		return err
+	}
+	if status, _ := parsePin(pin); status.Phase < found.Pinned {
+		return nil // a node that only waits ends no cluster
 	}
 	return s.unpinOthers(pin)
 }

@@ -28,6 +28,15 @@ func (s *State) inTurn(do func()) {
 // claim locks the files of s.
 func (s *State) claim() (err error) {
 	s.inTurn(func() { s.lock, err = lockFile(s.path("lock")) })
+	if err == nil {
+		s.lockPath, err = filepath.Abs(s.path("lock"))
+	}
+	if err == nil {
+		s.locked, err = s.lock.Stat()
+	}
+	if err != nil {
+		s.Close()
+	}
 	return err
 }
 

@@ -25,7 +25,7 @@ func LocalFile(replicas int) (*File, error) {
 		return nil, err
 	}
 	f := New()
-	f.Transport, f.Encrypt = TransportUDP, true
+	f.Transport = TransportUDP
 	f.Nodes = Replicas(replicas)
 	for i := range f.Nodes {
 		f.Nodes[i].IP, f.Nodes[i].Port = netip.AddrFrom4([4]byte{127, 0, 0, 1}), port+uint16(i)
@@ -33,8 +33,8 @@ func LocalFile(replicas int) (*File, error) {
 	return f, nil
 }
 
-// StartText lists the commands that start the nodes of the file at path, and says what a restart
-// costs.
+// StartText lists the commands that start the nodes of the file at path. For a cluster in memory
+// it says what a restart costs.
 func StartText(f *File, program, path, state string) string {
 	var b strings.Builder
 	program = Quote(program)
@@ -51,11 +51,14 @@ func StartText(f *File, program, path, state string) string {
 		fmt.Fprintf(&b, "  %s replica --config %s --id %d --state-dir %s --control %s\n", program,
 			Quote(path), n.ID, Quote(state), socket)
 	}
-	replicas := len(f.Acceptors())
-	fmt.Fprintf(&b, "\nThis shows whether the cluster is well:\n\n  %s admin status%s\n\n"+
-		"Promises are kept in memory. The others let a replica that restarts vote again, one at a\n"+
-		"time. If %d of %d restart at once, the cluster has stopped: make a new one with this command.\n",
-		program, sockets, replicas/2+replicas%2, replicas)
+	fmt.Fprintf(&b, "\nThis shows whether the cluster is well:\n\n  %s admin status%s\n",
+		program, sockets)
+	if f.Storage == StorageMemory {
+		replicas := len(f.Acceptors())
+		fmt.Fprintf(&b, "\nPromises are kept in memory. The others let a replica that restarts vote "+
+			"again, one at a\ntime. If %d of %d restart at once, the cluster has stopped: make a new "+
+			"one with this command.\n", replicas/2+replicas%2, replicas)
+	}
 	return b.String()
 }
 

@@ -30,7 +30,7 @@ const autoID = "auto"
 // are clients without an address. Each setting is as in Set.
 func FromPeers(list string, settings ...string) (*File, error) {
 	f := defaults()
-	f.Name, f.Storage, f.SlowLearner, f.Encrypt = "--peers", StorageWAL, SlowAuto, true
+	f.Name, f.Storage, f.SlowLearner = "--peers", StorageWAL, SlowAuto
 	var last Node
 	for item := range strings.SplitSeq(list, ",") {
 		n, err := f.parsePeer(strings.TrimSpace(item), last.ID+1)
@@ -148,6 +148,7 @@ func (f *File) Set(setting string) error {
 	if err == nil {
 		err = d.read()
 	}
+	f.namesStorage = f.namesStorage || strings.TrimSpace(key) == "storage"
 	var fault *Error
 	if errors.As(err, &fault) {
 		fault.File, fault.Line = "--set "+setting, 0
@@ -162,7 +163,8 @@ func (f *File) encodeShort() []byte {
 	plain := defaults()
 	for _, s := range f.settings() {
 		same := func(d setting) bool { return d.key == s.key && d.value == s.value }
-		if !slices.ContainsFunc(plain.settings(), same) {
+		// During an upgrade from 0.10.0, nodes with another default for encrypt read the file.
+		if s.key == "encrypt" || !slices.ContainsFunc(plain.settings(), same) {
 			text = fmt.Appendf(text, "%s = %s\n", s.key, s.value)
 		}
 	}

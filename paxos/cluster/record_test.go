@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/paxos/internal/found"
 )
 
 const (
@@ -22,8 +24,17 @@ const (
 	testBase     = "dir/c0000000000000007-g1-n3."
 	lostLog      = "dir/lost-c0000000000000007-g1-n3.log-1."
 	testVerify   = "health=2\n"
-	testPin      = "founding cluster=7\n3 here\n"
 )
+
+var testPin = pinOf(7, found.Origin{Root: 7, Born: 100})
+
+// pinOf returns the pin of node 3, which has founded a cluster alone.
+func pinOf(cluster uint64, o found.Origin) string {
+	own := found.Server{ID: 3, Identity: testIdentity, Address: "here"}
+	s := found.Status{Phase: found.Begun, ID: 3, Identity: testIdentity,
+		Charter: found.Charter{Cluster: cluster, Servers: []found.Server{own}, Origin: o}}
+	return string(s.Encode())
+}
 
 // recordFile is the cluster of node 3, a replica that has bootstrapped it.
 func recordFile(storage Storage) *File {
@@ -337,10 +348,13 @@ func TestRecordsThatAreNotLost(t *testing.T) {
 // After a disaster recovery no loss takes a node back to its old cluster.
 func TestPinOfAnEndedCluster(t *testing.T) {
 	f, next := recordFile(StorageWAL), recordFile(StorageWAL)
-	next.Cluster, next.Charter = 9, []byte("founding cluster=9\n3 here\n")
+	next.Cluster, next.Charter = 9, []byte(pinOf(9, found.Origin{Root: 7, Parent: 7, Born: 200}))
 	pin := withSum(next.Charter)
 	atEveryCut(format2Disk(t, f),
-		func(d *crashDisk) { noErrors(t, foundedOn(d).Replace(keyPin, writes(pin))) },
+		func(d *crashDisk) {
+			noErrors(t, foundedOn(d).Replace("old.toml", writes(f.Encode())),
+				foundedOn(d).Replace(keyPin, writes(pin)))
+		},
 		func(d *crashDisk, done bool) {
 			if done && !pinIsGone(d.after(keepsAll), "dir/founded.pin") {
 				t.Fatal("without founded.pin the old pin counts")

@@ -34,6 +34,7 @@ const MaxRound = 1 << 48
 //	c9f3c…-g1-n3.format-2 empty; shows that the node has had a record
 //	c9f3c…-g1-n3.log-7    a segment of a log (package wal)
 //	c9f3c…-g1-n3.claimed  the cluster is a second one, and the node serves nothing (package node)
+//	c9f3c…-g1-n3.recovered the file of a cluster that a disaster recovery has made (recovered.go)
 //	c9f3c…-g1-n3.yielded  the directory is a copy, and the node serves nothing (package node)
 //	82ab0….identity       a right to vote that no record has taken yet (identity.go)
 //	founded.*             the bootstrap state of node.Found (founded.go)
@@ -69,15 +70,7 @@ func OpenState(dir string, cluster uint64, group, node uint16) (*State, error) {
 		return nil, err
 	}
 	s := NewState(hostDisk{}, dir, cluster, group, node)
-	err := s.claim()
-	if err == nil {
-		s.lockPath, err = filepath.Abs(s.path("lock"))
-	}
-	if err == nil {
-		s.locked, err = s.lock.Stat()
-	}
-	if err != nil {
-		s.Close()
+	if err := s.claim(); err != nil {
 		return nil, fmt.Errorf("state directory %s: node %d: %w", dir, node, err)
 	}
 	return s, nil
@@ -94,6 +87,9 @@ func makeDir(dir string) error {
 		return fmt.Errorf("state directory %s: %w", dir, withRemedy(dir, err)) // it may exist
 	}
 	err = os.MkdirAll(dir, 0o700)
+	if err == nil {
+		err = syncNewDir(hostDisk{}, dir)
+	}
 	switch {
 	case err == nil:
 		return nil

@@ -29,7 +29,7 @@ func Capture(ctx context.Context, socket, file string, length time.Duration,
 	defer conn.Close()
 	out := os.Stdout
 	if file != "-" {
-		out, err = os.Create(file)
+		out, err = createPrivate(file)
 		if err != nil {
 			return total, fmt.Errorf("%w: name another file with --out", err)
 		}
@@ -48,4 +48,21 @@ func Capture(ctx context.Context, socket, file string, length time.Duration,
 			"with --snap and --every", err)
 	}
 	return total, err
+}
+
+// createPrivate creates or empties a file that only its owner can read: packets may hold values.
+// A pipe or a device keeps its mode.
+func createPrivate(path string) (*os.File, error) {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	info, err := file.Stat()
+	if err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0 {
+		err = file.Chmod(0o600)
+	}
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
 }

@@ -26,9 +26,6 @@ type MembersAnswer struct {
 	// list of peers for its start.
 	Added paxos.NodeID `json:"added,omitempty"`
 	Peers string       `json:"peers,omitempty"`
-	// FewFounders are the nodes that founded the cluster, if they are a minority with that replica.
-	// Unless they have --no-bootstrap, the loss of their disks can begin a second cluster.
-	FewFounders []paxos.NodeID `json:"few_founders,omitempty"`
 	// NoMember says that the change is refused because no member has the address that is to leave.
 	NoMember bool `json:"no_member,omitempty"`
 	// Removed says that Node is the one that was to leave, and has left. It knows no leader then.

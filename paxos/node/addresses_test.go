@@ -71,7 +71,8 @@ func (c *udpCluster) file(addresses ...string) *cluster.File {
 
 func (c *udpCluster) start(f *cluster.File, id uint16) (*Process, func()) {
 	c.t.Helper()
-	s := Spec{File: f, Nodes: []uint16{id}, StateDir: c.dir, KeyFile: c.key, AllowGaps: true}
+	s := Spec{File: f, Nodes: []uint16{id}, StateDir: c.dir, KeyFile: c.key, AllowGaps: true,
+		Insecure: true}
 	if id == 4 {
 		s.Client = &ClientSpec{Sessions: 1, Outstanding: 1, MaxValue: 64, Source: &trickle{},
 			Patient: true}
@@ -108,7 +109,7 @@ func TestAddressThatTheHostLacks(t *testing.T) {
 	c := newUDPCluster(t, false)
 	var warning string
 	p, err := Open(Spec{File: c.file("192.0.2.1"), Nodes: []uint16{1}, StateDir: c.dir,
-		Core: CoreOfFile, Warn: func(format string, args ...any) {
+		Core: CoreOfFile, Insecure: true, Warn: func(format string, args ...any) {
 			warning += fmt.Sprintf(format, args...)
 		}})
 	if err != nil {

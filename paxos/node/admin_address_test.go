@@ -48,12 +48,8 @@ func TestAddRefusesWhatCannotWork(t *testing.T) {
 	s.refuses(m, "2="+s.peer(1), "0", "is node 1, not node 2")
 	s.awaitVoters(m, "1", 1)
 
-	if a := s.members(m, "0", "later.test"); a.FewFounders != nil { // it does not resolve yet
-		t.Errorf("one founder of two is a minority: %+v", a.FewFounders)
-	}
-	if a := s.members(m, "0", fmt.Sprint("alias.test:", s.port+2)); len(a.FewFounders) != 1 {
-		t.Errorf("one founder of three is no minority: %+v", a.FewFounders)
-	}
+	s.members(m, "0", "later.test") // it does not resolve yet
+	s.members(m, "0", fmt.Sprint("alias.test:", s.port+2))
 	s.members(m, "later.test", "0")
 	s.members(m, "later.test", "0") // a request may be repeated
 	s.refuses(m, "later.test", s.peer(4), "is no member")

@@ -87,7 +87,8 @@ func TestClusterOnTheSlowPath(t *testing.T) {
 		f, _ := cluster.FromPeers(fmt.Sprint(vethtest.MACA, ",", vethtest.MACB), "mode=copy",
 			"storage=memory", "window=64")
 		f.Nodes[i].Interface, f.Nodes[i].Queue = end, i
-		s := Spec{File: f, Nodes: []uint16{uint16(i + 1)}, StateDir: t.TempDir(), Core: CoreOfFile}
+		s := Spec{File: f, Nodes: []uint16{uint16(i + 1)}, StateDir: t.TempDir(), Core: CoreOfFile,
+			Bootstrap: true, Insecure: true}
 		opening.Go(func() {
 			runtime.LockOSThread() // it ends with the goroutine
 			err := netns.Set(here)

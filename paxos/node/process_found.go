@@ -14,6 +14,7 @@ import (
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/bootstrap"
 	"wirepaxos/paxos/internal/config"
 	"wirepaxos/paxos/internal/found"
@@ -34,11 +35,11 @@ const (
 // identities. It returns any other Spec unchanged. Nodes names one node, by its id in File.
 //
 // At its first start a replica joins a running cluster that has it as a member, whatever the file
-// lists. If it hears none for a moment, it creates the cluster together with all other replicas of
-// the file. With noFound it only joins. Later starts need no other node. A client discovers the
-// cluster at each start, from a member that has a leader or from a replica on its own NIC. Found
-// blocks until that is done or ctx ends, and reports the awaited nodes to Warn or Log. PROTOCOL.md,
-// "Bootstrap", has the rules.
+// lists. If it hears none for a moment, and one replica of the file has Spec.Bootstrap, they all
+// create the cluster together. With noFound it only joins. Later starts need no other node. A
+// client discovers the cluster at each start, from a member that has a leader or from a replica on
+// its own NIC. Found blocks until that is done or ctx ends, and reports the awaited nodes to Warn
+// or Log. PROTOCOL.md, "Bootstrap", has the rules.
 //
 // The result has a copy of File with all its groups, and the node's persistent id in Nodes. That id
 // differs from the given one if the list was reordered. Open the node soon: the other replicas may
@@ -57,10 +58,13 @@ func Found(ctx context.Context, s Spec, noFound bool) (Spec, error) {
 	if err := checkLoops(s, me); err != nil {
 		return s, err
 	}
+	if err := checkKey(s); err != nil {
+		return s, err
+	}
 	w := &founding{spec: s}
 	defer w.spec.queueLog().Flush()
 	c := bootstrap.Config{File: s.File, Node: me.ID, NoFound: noFound, Join: s.Join,
-		Draw: sys.Random, Warn: w.spec.warn,
+		Permitted: s.Bootstrap, Draw: sys.Random, Warn: w.spec.warn,
 		Now: func() uint64 { return uint64(time.Now().UnixMilli()) }}
 	if me.Roles != cluster.Client {
 		c.Pin, c.Kept, err = storage.OpenPin(s.StateDir)
@@ -73,17 +77,34 @@ func Found(ctx context.Context, s Spec, noFound bool) (Spec, error) {
 		}
 	}
 	w.Run, err = bootstrap.New(c)
+	outcome := control.BootstrapExists
 	if err == nil && !w.Done() {
 		err = w.wait(ctx)
+		if w.IsFounder() {
+			outcome = control.BootstrapBegan
+		}
+	}
+	if errors.Is(err, storage.ErrArrived) {
+		err = w.awaitRestart(ctx, err)
 	}
 	if err != nil {
 		return s, err
 	}
+	s.Permit.Report(control.Bootstrap{State: outcome})
 	f, id, err := w.Result()
 	if err == nil {
 		s.File, s.Nodes = f, []uint16{id}
 	}
 	return s, err
+}
+
+// checkKey returns the error that Open would have for a missing key, before anything is written.
+func checkKey(s Spec) error {
+	local, err := s.endpoint()
+	if err != nil || s.KeyFile != "" {
+		return err
+	}
+	return s.checkKeyless(local)
 }
 
 // checkStopped returns the error that Open would have if the directory's node runs at another
@@ -147,9 +168,7 @@ type founding struct {
 func (w *founding) wait(ctx context.Context) (err error) {
 	err = w.open()
 	if errors.Is(err, errNoNetwork) && len(w.List.Servers) == 1 { // no cluster can claim it
-		if failed := w.SetListening(false); failed != nil || w.Done() {
-			return failed
-		}
+		return w.waitAlone(ctx)
 	}
 	if err != nil {
 		return err
@@ -168,7 +187,10 @@ func (w *founding) wait(ctx context.Context) (err error) {
 		}
 		w.portMu.Lock()
 		w.refresh()
-		idle, err := w.Step(dataplane.Now())
+		idle, err := false, w.followPermit()
+		if err == nil {
+			idle, err = w.Step(dataplane.Now())
+		}
 		w.portMu.Unlock()
 		if idle {
 			// A signal only shortens the sleep.
@@ -271,12 +293,14 @@ func (w *founding) refresh() {
 // report logs which nodes are awaited. It returns a conflict that outlasts conflictGrace.
 func (w *founding) report() error {
 	conflict := w.Conflict()
-	if conflict == nil {
+	if conflict == nil || !w.spec.Bootstrap { // an operator's command shows it, and can go on
 		w.conflictFreeAt = time.Now()
 	} else if time.Since(w.conflictFreeAt) > conflictGrace {
 		return conflict
 	}
 	text := w.waits()
+	w.spec.Permit.Report(w.progress(text))
+	text += w.adviseBootstrap()
 	if text != w.text && w.spec.Waits != nil {
 		w.spec.Waits(text)
 	}
@@ -291,6 +315,9 @@ func (w *founding) report() error {
 
 func (w *founding) waits() string {
 	text := w.Waits()
+	if w.port == nil {
+		return text
+	}
 	if w.port.Counters().Unsteered > 0 && w.xdp.SlowFD() < 0 {
 		text += "; frames come in on other queues of the NIC: steer them (`wirepaxos nic steer`)"
 	}

@@ -116,6 +116,7 @@ func TestFoundWaitsForNames(t *testing.T) {
 	var all []*started
 	for machine := 1; machine <= 2; machine++ {
 		spec := s.spec(machine, 1, 2)
+		spec.Insecure = true
 		for i := range 2 {
 			n := &spec.File.Nodes[i]
 			n.IP = netip.Addr{}

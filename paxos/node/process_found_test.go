@@ -67,7 +67,7 @@ func (s *site) spec(machine int, list ...int) Spec {
 		id = siteClient
 	}
 	return Spec{File: f, Nodes: []uint16{id}, StateDir: s.dir(machine), KeyFile: s.key,
-		Core: CoreOfFile}
+		Core: CoreOfFile, Bootstrap: true}
 }
 
 // started is a machine that calls Found and then runs. It submits one value.

@@ -14,7 +14,7 @@ import (
 // loadKeys reads the key file, if there is one, and refuses keys that are not for this endpoint.
 func (s *Spec) loadKeys(local cluster.Endpoint) (seal.Keys, error) {
 	if s.KeyFile == "" {
-		return nil, nil
+		return nil, s.checkKeyless(local)
 	}
 	keys, err := seal.Load(s.KeyFile)
 	if err != nil {
@@ -22,7 +22,6 @@ func (s *Spec) loadKeys(local cluster.Endpoint) (seal.Keys, error) {
 	}
 	if keys.OnlyCalls() {
 		advice := "give this server the cluster's key, from which that one was derived"
-		isServer := func(n cluster.Node) bool { return n.Roles != cluster.Client }
 		if !slices.ContainsFunc(local.Nodes, isServer) {
 			advice = "this client is a node, and needs its own key from `wirepaxos key client`"
 		}
@@ -39,6 +38,20 @@ func (s *Spec) loadKeys(local cluster.Endpoint) (seal.Keys, error) {
 		}
 	}
 	return keys, nil
+}
+
+func isServer(n cluster.Node) bool { return n.Roles != cluster.Client }
+
+// checkKeyless refuses a server without a key that other machines can reach, unless it is Insecure.
+// A client cannot expose the cluster: servers with a key do not listen to it.
+func (s *Spec) checkKeyless(local cluster.Endpoint) error {
+	if s.Insecure || s.File.IsLocal() || !slices.ContainsFunc(local.Nodes, isServer) {
+		return nil
+	}
+	return errors.New("a key is missing, so any host on the network could read and change the " +
+		"data: make one with `wirepaxos key new FILE`, and give that file to all nodes with --key " +
+		"(Config.KeyFile). If this cluster runs without a key already, add --insecure " +
+		`(Config.Insecure), and then see "A first key" in operations.md`)
 }
 
 // ReloadKeys reads the key file again, and changes the keys between two cycles. After an error the

@@ -88,7 +88,8 @@ func TestNamesAreLookedUpAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	start := func(id uint16, dir string) (*Process, func()) {
-		return runProcess(t, Spec{File: f, Nodes: []uint16{id}, StateDir: dir, AllowGaps: true})
+		return runProcess(t, Spec{File: f, Nodes: []uint16{id}, StateDir: dir, AllowGaps: true,
+			Insecure: true})
 	}
 	dns.move("kv1.test")
 	dns.move("kv2.test")
@@ -130,8 +131,10 @@ func TestWildcardSendsFromTheListedAddress(t *testing.T) {
 	if err := errors.Join(f.Validate(), f.KeepIdentities(dir)); err != nil {
 		t.Fatal(err)
 	}
-	runProcess(t, Spec{File: f, Nodes: []uint16{2}, StateDir: dir, AllowGaps: true})
-	first, _ := runProcess(t, Spec{File: f, Nodes: []uint16{1}, StateDir: dir, AllowGaps: true})
+	runProcess(t, Spec{File: f, Nodes: []uint16{2}, StateDir: dir, AllowGaps: true,
+		Insecure: true})
+	first, _ := runProcess(t, Spec{File: f, Nodes: []uint16{1}, StateDir: dir, AllowGaps: true,
+		Insecure: true})
 	awaitStatus(t, first, "node 2 is heard", func(s *control.Status) bool {
 		return s.Peers[0].Heard
 	})

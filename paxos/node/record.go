@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -30,7 +31,7 @@ func (n *Node) prepareRecords(c *Config, states []*cluster.State) error {
 	}
 	upgrade := func() error {
 		for _, s := range own {
-			if err := s.Upgrade(f); err != nil {
+			if err := cmp.Or(s.Upgrade(f), s.KeepRecovered(f)); err != nil {
 				return err
 			}
 		}

@@ -57,7 +57,8 @@ func TestFailedCheckpoint(t *testing.T) {
 // A replica whose Restore fails says so, and recovers once that works.
 func TestFailedRestore(t *testing.T) {
 	d, m := newDurable(t), &faulty{t: t}
-	d.file.Storage, d.file.Timing.Lease = "memory", 200*time.Millisecond
+	must(t, d.file.Set("storage=memory"))
+	d.file.Timing.Lease = 200 * time.Millisecond
 	d.open(0)
 	d.open(1)
 	until(t, "the log is trimmed", func() bool {

@@ -237,7 +237,7 @@ func TestClientFollowsTheMembers(t *testing.T) {
 		must(t, err)
 		sockets = append(sockets, filepath.Join(dir, fmt.Sprint(i)))
 		r, err := OpenContext(ctx, Config{File: f, Node: uint16(i + 1), StateDir: t.TempDir(),
-			KeyFile: key, Machine: &journal{}, Join: i > 0, Control: sockets[i]})
+			KeyFile: key, Machine: &journal{}, Join: i > 0, Bootstrap: i == 0, Control: sockets[i]})
 		must(t, err)
 		t.Cleanup(func() { r.Close() })
 		all = append(all, r)
@@ -287,7 +287,7 @@ func TestDialTriesEachAddressOfAName(t *testing.T) {
 	f, err := cluster.FromPeers(fmt.Sprint("127.0.0.2:", port), "storage=memory", "window=4096")
 	must(t, err)
 	r, err := OpenContext(within(t, time.Minute), Config{File: f, Node: 1, StateDir: t.TempDir(),
-		KeyFile: key, Machine: &journal{}})
+		KeyFile: key, Machine: &journal{}, Bootstrap: true})
 	must(t, err)
 	defer r.Close()
 	original := lookupIP

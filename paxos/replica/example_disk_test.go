@@ -78,12 +78,13 @@ func ExampleDiskMachine() {
 	defer os.RemoveAll(dir)
 	port, err := cluster.FreePorts(1)
 	must(err)
-	for range 2 {
+	for start := range 2 {
 		file, err := cluster.FromPeers(fmt.Sprint("127.0.0.1:", port))
 		must(err)
 		m, err := openMeter(filepath.Join(dir, "meter.db"))
 		must(err)
-		r, err := replica.Open(replica.Config{File: file, Node: 1, StateDir: dir, Machine: m})
+		r, err := replica.Open(replica.Config{File: file, Node: 1, StateDir: dir, Machine: m,
+			Bootstrap: start == 0})
 		must(err)
 		result, err := r.Submit(context.Background(), []byte("hello"))
 		must(err)

@@ -25,32 +25,46 @@ import (
 // machine may hold a part of the state: see "Ending" in the package's description. ctx has no
 // effect once OpenContext has returned.
 //
-// With a File of cluster.FromPeers, the first start waits for all other replicas. A start with an
-// empty state directory waits until they have sent it the configuration. Warn or Log reports the
-// replicas that it waits for.
+// With a File of cluster.FromPeers, a start with an empty state directory waits until a running
+// cluster has sent it the configuration. For a new cluster it waits for all other replicas, and for
+// the permission of Config.Bootstrap. Warn or Log reports what it waits for.
 //
 // Such clusters can share a state directory if they differ in the setting "group" and in all
 // addresses. The first one uses the directory itself, and each later one its subdirectory group-N.
 func OpenContext(ctx context.Context, c Config) (r *Replica, err error) {
-	if c.File.Cluster == 0 {
-		release, err := claimDirectory(&c)
-		if err != nil {
-			return nil, err
-		}
-		defer release()
-		c.Node, err = host.LocateWith(ctx, c.File, c.Node, "", c.StateDir)
-		if err != nil {
-			return nil, err
-		}
+	if err := c.File.CheckDurable(); err != nil {
+		return nil, err
 	}
-	s, err := node.Found(ctx, node.Spec{File: c.File, Nodes: []uint16{c.Node}, StateDir: c.StateDir,
-		KeyFile: c.KeyFile, Core: node.CoreOfFile, Warn: c.Warn, Log: c.Log, Join: c.Join},
-		c.NoFound)
+	if c.File.Cluster != 0 {
+		return open(ctx, c, node.Spec{}, nil)
+	}
+	release, err := claimDirectory(&c)
 	if err != nil {
 		return nil, err
 	}
-	c.File, c.Node = s.File, s.Nodes[0]
-	return open(ctx, c, node.Spec{}, nil)
+	defer release()
+	c.Node, err = host.LocateWith(ctx, c.File, c.Node, "", c.StateDir)
+	if err != nil {
+		return nil, err
+	}
+	s := node.Spec{File: c.File, Nodes: []uint16{c.Node}, StateDir: c.StateDir, KeyFile: c.KeyFile,
+		Core: node.CoreOfFile, Warn: c.Warn, Log: c.Log, Join: c.Join, Bootstrap: c.Bootstrap,
+		Insecure: c.Insecure}
+	socket, err := openStartSocket(c.Control, &s)
+	if err == nil {
+		s, err = node.Found(ctx, s, c.NoFound)
+	}
+	if err == nil {
+		socket.says("it reads its state directory " + c.StateDir)
+		c.File, c.Node = s.File, s.Nodes[0]
+		r, err = open(ctx, c, node.Spec{}, nil)
+	}
+	if err != nil {
+		socket.close()
+		return nil, err
+	}
+	r.socket = socket
+	return r, nil
 }
 
 // opening has the clusters that this program is opening, by state directory. Their bootstrap state

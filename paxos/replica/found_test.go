@@ -27,7 +27,8 @@ func TestGroupsShareDirectories(t *testing.T) {
 				f, err := cluster.FromPeers(peers, fmt.Sprint("group=", group))
 				if err == nil {
 					all[i], err = OpenContext(ctx,
-						Config{File: f, Node: uint16(i + 1), StateDir: dir, Machine: &journal{}})
+						Config{File: f, Node: uint16(i + 1), StateDir: dir, Machine: &journal{},
+							Bootstrap: true})
 				}
 				if err != nil {
 					t.Errorf("group %d: %v", group, err)

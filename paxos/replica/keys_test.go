@@ -92,7 +92,7 @@ func openAlone(t *testing.T, keyFile string, m Machine) (r *Replica, address, fr
 	f, err := cluster.FromPeers(address, "window=4096")
 	must(t, err)
 	r, err = OpenContext(within(t, time.Minute), Config{File: f, Node: 1, StateDir: t.TempDir(),
-		KeyFile: keyFile, Machine: m})
+		KeyFile: keyFile, Machine: m, Bootstrap: true})
 	must(t, err)
 	t.Cleanup(func() { r.Close() })
 	return r, address, free

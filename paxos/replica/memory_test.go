@@ -15,7 +15,7 @@ func asInTheGuide(t *testing.T) Config {
 	file, err := cluster.FromPeers(fmt.Sprint("127.0.0.1:", port))
 	must(t, err)
 	return Config{File: file, Node: 1, StateDir: t.TempDir(), KeyFile: newKeyFile(t),
-		Machine: &journal{}}
+		Machine: &journal{}, Bootstrap: true}
 }
 
 // A replica's large buffers do not count for the garbage collector of the embedding program.

@@ -18,7 +18,7 @@ func TestSecondStartRecordsNoMove(t *testing.T) {
 	open := func(address string) (*Replica, error) {
 		f, err := cluster.FromPeers(address)
 		must(t, err)
-		return Open(Config{File: f, Node: 1, StateDir: dir, Machine: &journal{}})
+		return Open(Config{File: f, Node: 1, StateDir: dir, Machine: &journal{}, Bootstrap: true})
 	}
 	r, err := open(fmt.Sprint("127.0.0.1:", port))
 	must(t, err)

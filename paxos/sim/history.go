@@ -167,7 +167,8 @@ func (h *history) installFounders() {
 		list = append(list, v.address().String())
 	}
 	for i, v := range h.founders {
-		v.line = commandLine{peers: strings.Join(list, ","), id: uint16(i + 1)}
+		v.line = commandLine{peers: strings.Join(list, ","), id: uint16(i + 1),
+			bootstrap: true} // as if it was left in the unit, which F7 and F8 are for
 	}
 }
 

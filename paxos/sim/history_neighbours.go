@@ -72,7 +72,7 @@ func (h *history) swapAddresses() {
 		list = append(list, v.target())
 	}
 	for n, v := range others {
-		v.line = commandLine{peers: strings.Join(list, ","), id: uint16(n + 1)}
+		v.line = commandLine{peers: strings.Join(list, ","), id: uint16(n + 1), bootstrap: true}
 	}
 	h.boot(others...)
 	h.keepServing("the founding of a neighbour", others)

@@ -97,7 +97,9 @@ func newOrdinary(w *world, seed uint64) *ordinary {
 	}
 	for i, v := range o.places[:size] {
 		v.install(i+1, commandLine{peers: strings.Join(list, ","), id: uint16(i + 1)})
+		v.line.bootstrap = i == 0
 		o.start(v)
+		v.line.bootstrap = false // the operator has asked only this process
 	}
 	o.members = o.servers[:size]
 	o.tick(0)
@@ -312,7 +314,6 @@ func (o *ordinary) pursueChange() {
 	o.change = nil
 	if a.Refused == "" && c.joins != nil && c.joins.directory == nil {
 		c.joins.install(c.joins.member, commandLine{peers: a.Peers, id: uint16(a.Added)})
-		c.joins.line.noFound = true
 		o.start(c.joins)
 	}
 }

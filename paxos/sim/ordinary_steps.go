@@ -170,7 +170,7 @@ func (o *ordinary) presentLine(member int) commandLine {
 	for _, v := range o.model.Voters() {
 		list = append(list, fmt.Sprint(v.Member, "=", nameOf(v.Member)))
 	}
-	return commandLine{peers: strings.Join(list, ","), id: uint16(member), noFound: true}
+	return commandLine{peers: strings.Join(list, ","), id: uint16(member)}
 }
 
 // changeDisk takes a step that concerns a disk, and reports whether it has happened.
@@ -205,9 +205,7 @@ func (o *ordinary) changeDisk(st step) bool {
 }
 
 func (o *ordinary) backUp(v *place) {
-	line := v.line
-	line.noFound = true
-	o.backups[v.member] = &backup{v.disk.backup(&v.random), *v.directory, line}
+	o.backups[v.member] = &backup{v.disk.backup(&v.random), *v.directory, v.line}
 }
 
 // changeLinks takes a step that concerns the network, and reports whether it has happened.

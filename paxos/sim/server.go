@@ -33,9 +33,10 @@ type server struct {
 
 // commandLine is the flags of a server. The zero value is that of a machine that is not installed.
 type commandLine struct {
-	peers   string
-	id      uint16
-	noFound bool
+	peers     string
+	id        uint16
+	noFound   bool
+	bootstrap bool
 }
 
 func (v *server) String() string { return v.name }
@@ -51,8 +52,9 @@ func (v *server) boot() {
 	v.clock.restart()
 	f, err := cluster.FromPeers(v.line.peers, v.w.plan.settings...)
 	c := bootstrap.Config{File: f, Node: v.line.id, NoFound: v.line.noFound, Draw: v.draw,
-		Now:  func() uint64 { return 1 + uint64(v.w.now/ms) },
-		Warn: func(format string, args ...any) { v.w.trace.event(v.machine, format, args...) }}
+		Permitted: v.line.bootstrap,
+		Now:       func() uint64 { return 1 + uint64(v.w.now/ms) },
+		Warn:      func(format string, args ...any) { v.w.trace.event(v.machine, format, args...) }}
 	if err == nil && v.visit == nil {
 		c.Pin, c.Kept, err = storage.ReadPin(v.founded())
 	}

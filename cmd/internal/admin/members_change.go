@@ -71,13 +71,6 @@ func printChange(m *control.MembersAnswer, socket, leaves string) {
 				"list` no longer has it.\n", leaves, m.Added)
 		}
 	}
-	if len(m.FewFounders) > 0 {
-		fmt.Fprintf(stderr, "warning: the initial members (nodes %v) are a minority now. If they "+
-			"lose their disks, and hear no other member at their next start, they begin a new "+
-			"and empty cluster. Unless they have it, add --no-bootstrap to their command lines, "+
-			"or set WIREPAXOS_NO_BOOTSTRAP=true (a store: PAXOSKV_NO_BOOTSTRAP=true). They need "+
-			"no restart for that.\n", m.FewFounders)
-	}
 }
 
 // printStart prints how to start an added node, unless the leader hears it. The leader cannot hear
@@ -94,7 +87,7 @@ func printStart(m *control.MembersAnswer, socket string) {
 	fmt.Fprintf(stdout, "node %d is a member, and votes once it has caught up. If it runs already "+
 		"with that id, it joins by itself. Otherwise start it on its machine, with the key and "+
 		"the other flags of the members and:\n", m.Added)
-	fmt.Fprintf(stdout, "  --peers %s --id %d --no-bootstrap\n", m.Peers, m.Added)
+	fmt.Fprintf(stdout, "  --peers %s --id %d\n", m.Peers, m.Added)
 	printUnit(m, socket)
 	fmt.Fprintln(stdout, "If its state directory is from another cluster, or from before a "+
 		"disaster recovery, empty it first.")
@@ -107,7 +100,7 @@ func printUnit(m *control.MembersAnswer, socket string) {
 	unit, _ := sockets.Describe(socket)
 	if unit == "" && program == "wirepaxos" {
 		fmt.Fprintf(stdout, "A service on the library sets replica.Config instead: File from "+
-			"cluster.FromPeers with that list, Node %d, and NoFound.\n", m.Added)
+			"cluster.FromPeers with that list, and Node %d.\n", m.Added)
 		return
 	}
 	unit = cmp.Or(unit, program)
@@ -116,11 +109,10 @@ func printUnit(m *control.MembersAnswer, socket string) {
 		file = "node"
 	}
 	fmt.Fprintf(stdout, `With the package, copy a member's .env file to /etc/wirepaxos/%s-%d.env,
-set these variables in it:
+set this variable in it:
   %s_PEERS=%s
-  %[3]s_NO_BOOTSTRAP=true
 and run:
-  systemctl enable --now %[5]s@%[2]d
+  systemctl enable --now %s@%[2]d
 `, file, m.Added, strings.ToUpper(unit), m.Peers, unit)
 }
 

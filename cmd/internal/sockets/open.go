@@ -128,6 +128,14 @@ func WaitingID(text string) string {
 	return m[1]
 }
 
+// Permit returns the receiver of "admin bootstrap", or nil if the node has no socket.
+func (s *Socket) Permit() *control.Permit {
+	if s.reserved == nil {
+		return nil
+	}
+	return s.reserved.Permit()
+}
+
 // Reads says that the node has its cluster, and opens its state.
 func (s *Socket) Reads(stateDir string) { s.Waits("it reads its state directory " + stateDir) }
 

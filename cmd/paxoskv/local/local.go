@@ -39,6 +39,7 @@ type local struct {
 	Config
 	file  string     // of the cluster
 	held  []*os.File // see lock and claimRings
+	key   string     // path of their key; "": they have none
 	rings bool       // the replicas talk through shared memory
 
 	mu       sync.Mutex
@@ -104,6 +105,12 @@ func Serve(ctx context.Context, c Config, ready func(serving []Replica)) error {
 		defer releaseRings(id, rings)
 		defer keepClaim(rings.Name())()
 		l.held, l.rings = append(l.held, rings), true
+	}
+	if c.PasswordFile != "" && !l.rings { // other users could reach the replicas' UDP ports
+		l.key, err = c.keyFile()
+		if err != nil {
+			return err
+		}
 	}
 	return l.run(ctx, ready)
 }

@@ -93,6 +93,9 @@ func (l *local) runOnce(ctx context.Context, i int) error {
 	if l.PasswordFile != "" {
 		cmd.Args = append(cmd.Args, "--password-file", l.PasswordFile)
 	}
+	if l.key != "" {
+		cmd.Args = append(cmd.Args, "--key", l.key)
+	}
 	if l.rings {
 		cmd.Args = append(cmd.Args, "--shared-memory")
 	}

@@ -9,6 +9,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"wirepaxos/paxos/cluster"
 )
 
 // Check returns the error that Run would have for the options of clients: addresses, password and
@@ -41,7 +43,17 @@ func (o *Options) prepare(ctx context.Context, s *secrets) error {
 	if o.VerifyEvery != 0 && o.VerifyEvery < time.Second {
 		return fmt.Errorf("--verify-every %v: want at least 1s, or 0", o.VerifyEvery)
 	}
-	return s.read(ctx, o)
+	if err := s.read(ctx, o); err != nil {
+		return err
+	}
+	isOpen := o.KeyFile == "" && o.File.Transport != cluster.TransportMem
+	if o.PasswordFile != "" && isOpen && !o.Insecure {
+		return errors.New("a key is missing, so anybody who reaches the replicas' own ports could " +
+			"bypass the password: make one with `paxoskv key new FILE`, and give that file to all " +
+			"replicas with --key. If this store runs without a key already, add --insecure, and " +
+			`then see "A first key" in operations.md`)
+	}
+	return nil
 }
 
 // tryAddress fails where net.Listen does, and returns no listener. It only binds a socket, so that

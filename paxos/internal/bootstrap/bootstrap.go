@@ -27,6 +27,7 @@ type Config struct {
 	Kept *found.Status // what Pin holds; nil: nothing
 
 	NoFound, Join bool          // as in found.Config
+	Permitted     bool          // likewise; SetPermitted changes it
 	Draw          func() uint64 // returns random bits, never 0
 	Now           func() uint64 // as in found.Config
 	Warn          func(format string, args ...any)
@@ -63,7 +64,7 @@ func New(c Config) (*Run, error) {
 	}
 	r := &Run{config: c}
 	fc := found.Config{List: list, Plain: list.Settings, Join: c.Join, Draw: c.Draw, Now: c.Now,
-		Listens: true}
+		Listens: true, Permitted: c.Permitted}
 	fc.List.Settings = config.Defaults(c.File)
 	if c.Pin == nil {
 		r.owner = paxos.NodeID(c.Node)
@@ -88,14 +89,20 @@ func (r *Run) Done() bool { return r.Status().Phase == found.Begun }
 
 // OnlyListens reports whether the node waits for nothing but the end of its listening time.
 func (r *Run) OnlyListens() bool {
-	return r.Listens && len(r.List.Servers) == 1 && r.refused == paxos.DropNone
+	return r.Listens && r.MayFound() && len(r.List.Servers) == 1 && r.refused == paxos.DropNone
 }
+
+// HearsCluster is that of found.Founder, and also counts a cluster that this node cannot believe.
+func (r *Run) HearsCluster() bool { return r.Founder.HearsCluster() || r.isDoubting() }
+
+// isDoubting reports whether a cluster asks for this node, and cannot be believed.
+func (r *Run) isDoubting() bool { return r.Listens && r.doubted != (dataplane.Addr{}) }
 
 // Waits describes what the node waits for, and what may be wrong with its key.
 func (r *Run) Waits() string {
 	text, dropped := r.Founder.Waits(), fmt.Sprintf("frames were dropped (%v)", r.refused)
 	text += r.describeDetours()
-	if r.Listens && r.doubted != (dataplane.Addr{}) {
+	if r.isDoubting() {
 		text += fmt.Sprintf("; it bootstraps nothing while a running cluster asks for it from %v",
 			r.doubted)
 	}
@@ -124,6 +131,11 @@ func (r *Run) Result() (*cluster.File, uint16, error) {
 		f.Charter = status.Encode()
 		return f, c.Node, nil
 	}
+	if c.File.Storage == cluster.StorageWAL && f.Storage != cluster.StorageWAL {
+		return nil, 0, fmt.Errorf("cluster 0x%016x keeps its data in memory, and cannot change "+
+			"that: start the node with --storage memory, or move the data to a new cluster",
+			f.Cluster)
+	}
 	given := *c.File
 	given.MaxValue = cmp.Or(given.MaxValue, f.MaxValue)
 	given.First, given.Firsts = f.First, f.Firsts // set by disaster recovery, not by the operator
@@ -133,26 +145,10 @@ func (r *Run) Result() (*cluster.File, uint16, error) {
 		c.Warn("%s has no effect: the cluster was bootstrapped with %s", ignored,
 			status.Beyond(asked))
 	}
-	if !c.NoFound && r.listsMinority() {
-		c.Warn("--peers names only a minority of the members. If those lose their state " +
-			"directories and hear no other member at their start, they begin a new, empty " +
-			"cluster: add --no-bootstrap")
-	}
 	f.Charter = status.Encode()
 	err = c.Pin.Update("toml", f.Encode())
 	if err != nil {
 		c.Warn("founded.toml cannot be updated, and is out of date: %v", err)
 	}
 	return f, status.ID, nil
-}
-
-// listsMinority reports whether the members in the node's list are a minority of the roster.
-func (r *Run) listsMinority() bool {
-	roster, listed := r.Status().Roster, 0
-	for _, n := range r.List.Servers {
-		if roster.At(n.Address).Node != 0 {
-			listed++
-		}
-	}
-	return listed > 0 && 2*listed < len(roster.Replicas)
 }

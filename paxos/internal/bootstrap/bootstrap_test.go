@@ -79,6 +79,7 @@ func startNode(t *testing.T, c Config, list string, id uint16) *Run {
 	}
 	t.Cleanup(func() { c.Pin.Close() })
 	c.Node, c.Draw = id, rand.Uint64
+	c.Permitted = true
 	r, err := New(c)
 	if err != nil {
 		t.Fatal(err)
@@ -144,19 +145,6 @@ func TestListensBeforeItFounds(t *testing.T) {
 		}
 		if now < want || now > want+2*AskInterval {
 			t.Errorf("with %d frames it founds after %d ns, want %d", len(frames), now, want)
-		}
-	}
-}
-
-// A cluster that grows by --join has no operator to warn, so the founder warns at its start.
-func TestWarnsOfAListThatCouldFoundAgain(t *testing.T) {
-	for _, noFound := range []bool{false, true} {
-		kept, said := grown(1), ""
-		r := firstNode(t, Config{Kept: &kept, NoFound: noFound,
-			Warn: func(format string, args ...any) { said += fmt.Sprintf(format, args...) }})
-		_, _, err := r.Result()
-		if err != nil || strings.Contains(said, "add --no-bootstrap") == noFound {
-			t.Errorf("with NoFound %v it says %q, %v", noFound, said, err)
 		}
 	}
 }

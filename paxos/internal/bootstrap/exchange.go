@@ -43,6 +43,9 @@ func (r *Run) Step(now paxos.Time) (idle bool, err error) {
 	r.began = cmp.Or(r.began, now)
 	if r.Nonce() != r.askedNonce || now >= r.askAt {
 		r.askedNonce, r.askAt = r.Nonce(), now+AskInterval
+		if err := r.config.Pin.Check(); err != nil {
+			return false, err
+		}
 		r.askList()
 	}
 	r.port.Flush()
@@ -71,6 +74,15 @@ func (r *Run) SetListening(listens bool) error {
 		return nil
 	}
 	r.Listen(listens)
+	return r.config.Pin.Save(r.Kept())
+}
+
+// SetPermitted gives or withdraws the operator's permission. The only founder may pin at once.
+func (r *Run) SetPermitted(permitted bool) error {
+	if permitted == r.Permitted {
+		return nil
+	}
+	r.Permit(permitted)
 	return r.config.Pin.Save(r.Kept())
 }
 
@@ -130,7 +142,7 @@ func (r *Run) handle(now paxos.Time, f *dataplane.Frame) error {
 			answer.Node(answer.ID).Address != r.List.Servers[translated].Address {
 			return nil // another node of that machine
 		}
-		answer.Leadership = h.Leadership
+		answer.Leadership, answer.Permits = h.Leadership, h.Permits
 		r.Take(int(h.Index), h.Nonce, answer)
 		return r.config.Pin.Save(r.Kept())
 	}
@@ -146,7 +158,9 @@ func (r *Run) answer(f *dataplane.Frame, h found.Header, fromMember bool) {
 	if fromMember {
 		r.send(f.Peer, r.question(found.Unlisted, h.From), nil)
 	} else {
-		r.send(f.Peer, h.Reply(), r.Status().Encode())
+		status, reply := r.Status(), h.Reply()
+		reply.Permits = status.Permits
+		r.send(f.Peer, reply, status.Encode())
 	}
 }
 

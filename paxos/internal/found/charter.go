@@ -41,6 +41,7 @@ type Status struct {
 	Charter
 
 	Leadership Leadership // from the header of an answer; Encode leaves it out
+	Permits    bool       // likewise: an operator asks the sender for a new cluster
 }
 
 func decimal[T ~uint8 | ~uint16 | ~uint32](n T) string { return strconv.FormatUint(uint64(n), 10) }

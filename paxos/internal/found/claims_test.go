@@ -22,7 +22,7 @@ func memberOf(cluster uint64, id uint16, l Leadership, addresses ...string) Stat
 
 func listening(t *testing.T, address string, list ...string) *Founder {
 	t.Helper()
-	f, err := New(Config{List: listOf(list...), Address: address, Listens: true,
+	f, err := New(Config{List: listOf(list...), Address: address, Listens: true, Permitted: true,
 		Draw: rand.Uint64}, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -13,7 +13,8 @@ import (
 
 func start(t *testing.T, list Charter, address string, noFound bool) *Founder {
 	t.Helper()
-	f, err := New(Config{List: list, Address: address, NoFound: noFound, Draw: rand.Uint64}, nil)
+	f, err := New(Config{List: list, Address: address, NoFound: noFound, Permitted: true,
+		Draw: rand.Uint64}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +24,8 @@ func start(t *testing.T, list Charter, address string, noFound bool) *Founder {
 func restart(t *testing.T, f *Founder, list Charter) *Founder {
 	t.Helper()
 	kept := f.Kept()
-	f, err := New(Config{List: list, Address: f.Address, Draw: rand.Uint64}, &kept)
+	f, err := New(Config{List: list, Address: f.Address, Permitted: true,
+		Draw: rand.Uint64}, &kept)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +110,7 @@ func TestNoFound(t *testing.T) {
 	a.NoFound = true
 	talk(a, b, c)
 	want(t, a, Listed, "--no-bootstrap")
-	want(t, b, Proposed, "node 1 (a) waits too")
+	want(t, b, Proposed, "node 1 (a) has not agreed yet: it must run without --no-bootstrap")
 	a = restart(t, a, a.List)
 	talk(a, b, c)
 	a = start(t, a.List, "a", true)

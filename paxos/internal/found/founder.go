@@ -37,6 +37,9 @@ type Config struct {
 	Lost    bool    // it has lost its pin, which is why NoFound is set
 	Roams   bool    // peers accept this node at an address that they do not list
 	Join    bool    // it asks a running cluster to add it, and replaces no listed node
+	// Permitted says that an operator asks this node for a new cluster. A node founds nothing
+	// unless it or another listed node has that permission (F3).
+	Permitted bool
 	// Listens says that the node founds nothing yet: a running cluster may be about to claim it.
 	Listens bool
 	// Plain are the settings of List without the defaults of this release. The node founds with
@@ -89,7 +92,11 @@ func New(c Config, kept *Status) (*Founder, error) {
 }
 
 // Status returns the node's answer to a request. The caller must first persist the result of Kept.
-func (f *Founder) Status() Status { return f.status }
+func (f *Founder) Status() Status {
+	s := f.status
+	s.Permits = f.permits()
+	return s
+}
 
 // Kept returns the status that must survive a restart. It omits an uncommitted proposal.
 func (f *Founder) Kept() Status {
@@ -231,6 +238,10 @@ func (f *Founder) propose() {
 	}
 	agrees := func(a *Status) bool { return a.Phase < Pinned && f.List.difference(a.Charter) == "" }
 	if !f.all(agrees) {
+		return
+	}
+	if !f.MayFound() {
+		f.status.Phase, f.status.Charter = Listed, f.List
 		return
 	}
 	c := f.List
@@ -454,6 +465,8 @@ func (f *Founder) Waits() string {
 		goal = "waiting to rejoin the cluster, since both copies of the state record are lost"
 	case f.NoFound:
 		goal = "waiting to join the cluster, since --no-bootstrap forbids a new one"
+	case !f.MayFound():
+		goal = "waiting to join the cluster, since its state directory is empty"
 	}
 	var others []string
 	for i, n := range f.List.Servers {
@@ -484,6 +497,10 @@ func (f *Founder) standing(i int) string {
 		return "answers as " + a.Node(a.ID).Address
 	case a.Cluster != 0 && a.Cluster == f.status.Cluster && a.Phase >= f.status.Phase:
 		return ""
+	case a.Phase < Pinned && !f.HearsCluster() && f.differs(a):
+		return "would bootstrap another cluster: " + f.List.difference(a.Charter)
+	case a.Phase == Listed && f.status.Phase == Proposed:
+		return "has not agreed yet: it must run without --no-bootstrap"
 	case a.Phase < Pinned:
 		return "waits too"
 	case f.Address != "" && f.placeIn(a.Charter).ID == 0 && a.Roster.Version != 0:

@@ -29,6 +29,7 @@ const (
 	offVoters     = 43
 	offRoster     = 44
 	offIndex      = 48
+	offPermits    = 49
 	offOwner      = 52
 	offGroup      = 56
 	offSender     = 58
@@ -53,6 +54,8 @@ type Header struct {
 	ByOrigin bool
 	// Voters is the size of the sender's membership in an answer, or NoVoter; 0: it does not tell.
 	Voters uint8
+	// Permits, in an answer, is Status.Permits.
+	Permits bool
 }
 
 // NoVoter is Header.Voters of a node that is not in the membership, or has lost its vote.
@@ -62,7 +65,7 @@ const NoVoter = 255
 func (h Header) Reply() Header {
 	h.Answer = true
 	h.From, h.To = h.To, h.From
-	h.Roster = 0
+	h.Roster, h.Permits = 0, false
 	return h
 }
 
@@ -87,6 +90,9 @@ func Write(buf []byte, h Header, status []byte, g *seal.Guard) []byte {
 		if h.ByOrigin {
 			buf[offByOrigin] = 1
 		}
+		if h.Permits {
+			buf[offPermits] = 1
+		}
 		buf[offAnswer], buf = 1, buf[:paxos.FrameHeaderSize+n]
 	}
 	le.PutUint16(buf[offLength:], uint16(len(buf)-paxos.FrameHeaderSize))
@@ -103,7 +109,7 @@ func Read(frame []byte, group paxos.Group, g *seal.Guard) (Header, []byte, paxos
 		Group: paxos.Group(le.Uint16(frame[offGroup:])), From: paxos.NodeID(frame[offSender]),
 		To: paxos.NodeID(frame[paxos.DestinationOffset]), Roster: le.Uint32(frame[offRoster:]),
 		Leadership: Leadership(frame[offLeadership]), ByOrigin: frame[offByOrigin] != 0,
-		Voters: frame[offVoters]}
+		Voters: frame[offVoters], Permits: frame[offPermits] != 0}
 	end := paxos.FrameHeaderSize + int(le.Uint16(frame[offLength:]))
 	switch {
 	case h.Group != group:

@@ -1,6 +1,7 @@
 package found
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -156,4 +157,11 @@ func (s *Status) relationOf(a *Status) string {
 		return "another cluster with the same past"
 	}
 	return "another cluster"
+}
+
+// CompareAge orders two clusters by the time of their founding or recovery. A cluster of a release
+// that has recorded no time is the older one, and among those the one that begins earlier.
+func (c Charter) CompareAge(other Charter) int {
+	return cmp.Or(cmp.Compare(c.Origin.Born, other.Origin.Born),
+		cmp.Compare(c.first(), other.first()))
 }

@@ -96,7 +96,8 @@ func TestFoundingWithAnOlderRelease(t *testing.T) {
 	for old, setting := range []string{"max_value=65536", "max_value=0", "max_value=0"} {
 		var all []*Founder
 		for i, address := range []string{"a", "b", "c"} {
-			c := Config{List: listOf("a", "b", "c"), Address: address, Draw: rand.Uint64}
+			c := Config{List: listOf("a", "b", "c"), Address: address, Draw: rand.Uint64,
+				Permitted: true}
 			c.List.Settings = []string{"max_value=0"}
 			if i >= old {
 				c.Plain, c.List.Settings = c.List.Settings, []string{"max_value=65536"}

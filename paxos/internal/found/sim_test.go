@@ -61,7 +61,8 @@ func (w *world) fail(format string, args ...any) {
 }
 
 func (w *world) start(i int) {
-	c := Config{List: w.list, Address: w.list.Node(uint16(i + 1)).Address, Draw: w.Uint64}
+	c := Config{List: w.list, Address: w.list.Node(uint16(i + 1)).Address, Draw: w.Uint64,
+		Permitted: i == w.seed%len(w.list.Servers)}
 	f, err := New(c, w.machines[i].disk)
 	if err != nil {
 		w.fail("%v", err)

@@ -281,3 +281,30 @@ func (e *ended) pinned() found.Status {
 	e.must(err)
 	return all[0].Status
 }
+
+// With a cluster file, no pin leads to the cluster of an earlier run (N8).
+func TestRepeatedRecoveryWithAFile(t *testing.T) {
+	for value, loss := range map[string]string{"hello": "", "set": "at least 3 values"} {
+		e := newEnded(t)
+		e.leaves(1, cluster.Learner, 0, records(0, 10, 0)...)
+		old := *e.file
+		if err := e.recover(); err != nil {
+			t.Fatal(err)
+		}
+		e.continues(1, restarted(10, 14, value)...)
+		d := e.dirs()
+		d.Housekeeping = func(v []byte) bool { return bytes.HasPrefix(v, []byte("hello")) }
+		_, err := d.BeginAnew(&old, 88, &e.told)
+		if loss != "" {
+			if text := fmt.Sprint(err); !strings.Contains(text, loss) ||
+				!strings.Contains(text, "with --keep 1;") {
+				t.Fatalf("without --keep the error is %v", err)
+			}
+			d.Keep = 1
+			_, err = d.BeginAnew(&old, 88, &e.told)
+		}
+		if err != nil || strings.Contains(e.told.String(), "are dropped") != (loss != "") {
+			t.Errorf("the error is %v, and the report is\n%s", err, &e.told)
+		}
+	}
+}

@@ -145,6 +145,8 @@ func (d *StateDirs) BeginAnew(f *cluster.File, id uint64, output io.Writer) (his
 	var members pins
 	if len(all) > 0 {
 		members, err = d.repin(all, old, &next, roster, voters, discard)
+	} else {
+		err = keepRecovered(groups, &next)
 	}
 	if err != nil {
 		return nil, err
@@ -153,6 +155,18 @@ func (d *StateDirs) BeginAnew(f *cluster.File, id uint64, output io.Writer) (his
 	fmt.Fprint(output, d.nextSteps(members, f.Cluster), all.whichToStart(members))
 	*f = next
 	return histories, nil
+}
+
+// keepRecovered gives the new files of each learner a copy of the new cluster's file.
+func keepRecovered(groups []*groupRecovery, next *cluster.File) error {
+	for i, view := range next.Split() {
+		for _, s := range groups[i].made {
+			if err := s.KeepRecovered(view); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // beginAt makes a file begin where the histories end. The last voters of any group are its first.

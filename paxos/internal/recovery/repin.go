@@ -22,8 +22,8 @@ Next: stop what still runs of the old cluster. These directories now hold the
 new cluster: start their nodes by the same --peers line as before. They need
 no cluster file. Once they run, empty the state directories of all other
 members, and start those too. They fetch the state, and are spares until
-"admin members add ID" gives each a vote. Give all nodes --no-bootstrap. When
-all have the state, you may delete the old files, c%016x-*,
+"admin members add ID" gives each a vote. When all have the state, you may
+delete the old files, c%016x-*,
 unless another disk of the old cluster may still turn up.
 If you only try out a backup, do none of this: recover a new copy with --drill.
 `
@@ -36,9 +36,8 @@ This run has continued it, and has not repeated that recovery. To repeat it, see
 
 const drillText = `
 Next: start node %d on this machine, from %s,
-with --no-bootstrap and with only its new address in --peers. It is the only
-member of a cluster of its own. Change nothing on the machines of the original
-cluster.
+with only its new address in --peers. It is the only member of a cluster of its
+own. Change nothing on the machines of the original cluster.
 `
 
 // pin is the bootstrap state of a directory.

@@ -18,12 +18,16 @@ import (
 type Pin struct {
 	*cluster.State
 	identity uint64 // stored in the directory; 0: none yet
+	isEmpty  bool   // the directory had no cluster, and this process has pinned none
 }
 
 const pinSum = "crc32c=0x%08x\n"
 
 // ErrNoPin is in the error of OpenPin for a directory whose node was started from a cluster file.
 var ErrNoPin = errors.New("no founded.pin")
+
+// ErrArrived is in the error about a directory that has got a cluster's state from elsewhere.
+var ErrArrived = errors.New("the state of a cluster was copied into it")
 
 // OpenPin locks the pin and reads it. The status is nil at a first start, and if it was lost with
 // the state record: see Lost.
@@ -47,6 +51,7 @@ func ReadPin(state *cluster.State) (*Pin, *found.Status, error) {
 	if saved != nil {
 		p.identity = saved.Identity
 	}
+	p.isEmpty = saved == nil || saved.Phase < found.Pinned
 	return p, saved, nil
 }
 
@@ -73,6 +78,24 @@ func (p *Pin) load() (*found.Status, error) {
 	return &status, nil
 }
 
+// Check returns an error if an empty directory is no longer that: a volume was mounted on it, or a
+// node's state was copied into it (ErrArrived). The node must then neither found nor join.
+func (p *Pin) Check() error {
+	if p == nil || !p.isEmpty {
+		return nil
+	}
+	if p.CheckLock() != nil {
+		return fmt.Errorf("state directory %s was mounted, replaced or deleted while the node "+
+			"waited: start the node again", p.Dir())
+	}
+	kept, _ := p.load() // a write reports a failing disk
+	if kept != nil && kept.Phase >= found.Pinned {
+		return fmt.Errorf("state directory %s: %w: restart the node once the copy is complete",
+			p.Dir(), ErrArrived)
+	}
+	return nil
+}
+
 // Save persists the status's identity and then the status. A client has a nil Pin and saves
 // nothing.
 func (p *Pin) Save(s found.Status) error {
@@ -84,6 +107,10 @@ func (p *Pin) Save(s found.Status) error {
 		return fmt.Errorf("the addresses of the replicas are %d bytes too long for a frame: use "+
 			"shorter names", len(text)-found.MaxStatus)
 	}
+	if err := p.Check(); err != nil {
+		return err
+	}
+	p.isEmpty = p.isEmpty && s.Phase < found.Pinned
 	if p.identity != s.Identity {
 		err := p.KeepIdentity(s.Identity)
 		if err != nil {

@@ -103,6 +103,8 @@ func (w *wirepaxos) launch(ctx context.Context, h *host, role string) error {
 		role, clusterFile, socketOf(h))
 	if w.point.Key {
 		line += " --key " + keyFile
+	} else {
+		line += " --insecure"
 	}
 	if mode := w.mode(); mode != "" {
 		line += " --mode " + mode

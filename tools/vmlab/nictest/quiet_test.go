@@ -27,7 +27,8 @@ func TestQuiet(t *testing.T) {
 	const patient = " --mode zerocopy --nice 0 --set heartbeat=200ms --set leader_timeout=3s"
 	common := fmt.Sprintf(" --peers %v%s", net.HardwareAddr(a.mac[:]), patient)
 	replica := systemtest.Start(t, exec.Command("wirepaxos", strings.Fields("replica --core 1 -i "+
-		a.name+" --storage memory --state-dir "+t.TempDir()+" --control "+socket+common)...))
+		a.name+" --bootstrap --insecure --storage memory --state-dir "+t.TempDir()+" --control "+
+		socket+common)...))
 	stalltest.Await(t, "a leader", func() bool { return strings.Contains(replica.Said(), "leads") })
 	trace := traceThread(t, threadOn(t, replica.Cmd.Process.Pid, 1), func() {
 		succeed(t, []string{"zerocopy"}, strings.Fields("client --id 2 --rate 50 --duration 10s "+

@@ -43,7 +43,8 @@ func TestStockDoctor(t *testing.T) {
 	args := []string{"doctor", "-i", vethtest.A, "--peers", vethtest.MACA.String()}
 	succeed(t, []string{"0 is free"}, args...)
 	replica := systemtest.Start(t, exec.Command("wirepaxos", append([]string{"replica",
-		"--storage", "memory", "--state-dir", t.TempDir()}, args[1:]...)...))
+		"--bootstrap", "--insecure", "--storage", "memory", "--state-dir", t.TempDir()},
+		args[1:]...)...))
 	stalltest.Await(t, "the replica's port",
 		func() bool { return replica.Ended() || strings.Contains(replica.Said(), "port: afxdp") })
 	if strings.Contains(succeed(t, nil, args...), "is free") {
@@ -130,7 +131,8 @@ func TestStockStore(t *testing.T) {
 		for id := 1; id <= 3; id++ {
 			line := fmt.Sprintf("serve --peers 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 "+
 				"--id %d --listen 127.0.0.1:600%[1]d --key %s/key --state-dir %[2]s/state%[1]d "+
-				"--set heartbeat=500ms --set leader_timeout=5s", id, disk)
+				"--set heartbeat=500ms --set leader_timeout=5s --bootstrap=%[3]t", id, disk,
+				start == 0)
 			replicas = append(replicas,
 				systemtest.Start(t, exec.Command("paxoskv", strings.Fields(line)...)))
 		}

@@ -21,7 +21,8 @@ import (
 
 // role returns the command line of a role without a core or busy polling.
 func (h *host) role(name, peers string) string {
-	return fmt.Sprintf("wirepaxos %s -i %s --peers %s --mode zerocopy --nice 0", name, h.nic, peers)
+	return fmt.Sprintf("wirepaxos %s -i %s --peers %s --mode zerocopy --nice 0 "+
+		"--bootstrap --insecure", name, h.nic, peers)
 }
 
 // runUntuned runs three replicas and a client, each on a NIC of its own that nobody has tuned. It

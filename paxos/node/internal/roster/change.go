@@ -146,7 +146,6 @@ func (m *Tracker) changeRoster(now paxos.Time, a *control.MembersAnswer, leaves,
 	if byAddress && (!voters.Has(joins.ID) || leaves.ID == joins.ID || leaves.ID == 0) {
 		a.Added = joins.ID
 		a.Peers = peersText(roster)
-		a.FewFounders = v.fewFounders(roster)
 		return
 	}
 	a.Refused, a.Waits = ChangeVoters(r, now, leaves.ID, joins.ID)
@@ -178,29 +177,6 @@ func (v *View) checkLeaving(leaves Target, id paxos.NodeID, joins Target,
 			peersText(roster)), true
 	}
 	return "", false
-}
-
-// fewFounders returns the founders that remain, if they are a minority once all goals are reached.
-// A recovered cluster does not know which nodes founded the first.
-func (v *View) fewFounders(roster paxos.Roster) (founders []paxos.NodeID) {
-	if v.file.First != 0 {
-		return nil
-	}
-	rest := roster
-	for _, e := range roster.Replicas {
-		if rest = rest.Without(e.Replaces); e.Goal == wire.GoalLeave {
-			rest = rest.Without(e.Node)
-		}
-	}
-	for _, e := range rest.Replicas {
-		if e.Since == 1 && v.status.Node(uint16(e.Node)).Identity != 0 {
-			founders = append(founders, e.Node)
-		}
-	}
-	if 2*len(founders) >= len(rest.Replicas) {
-		return nil
-	}
-	return founders
 }
 
 // enlist advances the addition of a replica to the roster by one step. It returns why that is

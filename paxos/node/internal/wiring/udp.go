@@ -73,7 +73,8 @@ func listenOn(local cluster.Endpoint, own, peers []netip.Addr) (list []netip.Add
 		return []netip.AddrPort{netip.AddrPortFrom(ip, port)}
 	}
 	// Many machines map their own name to a loopback address, which other machines cannot reach.
-	if local.Address != "" && !slices.ContainsFunc(peers, netip.Addr.IsLoopback) {
+	isPublished := local.Address != "" && local.Address != "localhost"
+	if isPublished && !slices.ContainsFunc(peers, netip.Addr.IsLoopback) {
 		own = slices.DeleteFunc(own, netip.Addr.IsLoopback)
 	}
 	for _, a := range append(own, netip.IPv6Unspecified(), netip.IPv4Unspecified()) {

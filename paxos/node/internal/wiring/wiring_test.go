@@ -120,3 +120,12 @@ func TestLoopbackAddressInALAN(t *testing.T) {
 		t.Errorf("members that listen on :: reach both families: %v", err)
 	}
 }
+
+// A lone node on localhost needs no key, so it must not listen on other addresses.
+func TestLocalhostStaysOnTheLoopback(t *testing.T) {
+	own := []netip.Addr{netip.MustParseAddr("127.0.0.1")}
+	list := listenOn(cluster.Endpoint{Address: "localhost", Port: 7471}, own, nil)
+	if !list[0].Addr().IsLoopback() {
+		t.Errorf("it listens on %v", list)
+	}
+}

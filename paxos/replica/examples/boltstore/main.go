@@ -1,8 +1,9 @@
 // Command boltstore is a replicated key-value store on bbolt, and an example of a
-// replica.DiskMachine. Start three, with -node 1 to 3, each with its own -dir and -http:
+// replica.DiskMachine. Start three, with -node 1 to 3, each with its own -dir and -http.
+// Only the first start has -bootstrap:
 //
 //	PEERS=127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103
-//	go run . -peers $PEERS -node 1 -dir d1 -http localhost:8001
+//	go run . -peers $PEERS -node 1 -dir d1 -http localhost:8001 -bootstrap
 //
 //	curl -X PUT -d hello localhost:8001/greeting    # sets the value
 //	curl -d ', world' localhost:8002/greeting       # appends to it
@@ -28,6 +29,8 @@ func main() {
 	node := flag.Uint("node", 0, "this replica's place in that list, from 1")
 	dir := flag.String("dir", "state", "the directory for log and database")
 	listen := flag.String("http", "localhost:8000", "the address for clients")
+	key := flag.String("key", "", "the cluster's key file; not needed on the loopback")
+	bootstrap := flag.Bool("bootstrap", false, "begin a new cluster; only for the first start")
 	flag.Parse()
 	f, err := cluster.FromPeers(*peers)
 	if err != nil {
@@ -41,7 +44,7 @@ func main() {
 		log.Fatal(err)
 	}
 	r, err := replica.Open(replica.Config{File: f, Node: uint16(*node), StateDir: *dir, Machine: s,
-		Log: slog.Default()})
+		KeyFile: *key, Bootstrap: *bootstrap, Log: slog.Default()})
 	if err != nil {
 		log.Fatal(err)
 	}

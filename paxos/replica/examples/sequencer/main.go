@@ -3,7 +3,7 @@
 //
 //	(umask 077; wirepaxos key new > cluster.key)
 //	wirepaxos key caller cluster.key > caller.key
-//	sequencer -peers a,b,c -key cluster.key -state-dir DIR    # on a, b and c
+//	sequencer -peers a,b,c -key cluster.key -state-dir DIR    # on a, b and c; once with -bootstrap
 //	sequencer -peers a,b,c -key caller.key -take 5            # anywhere: prints five numbers
 //	sequencer -peers a,b,c -key caller.key -last              # anywhere: prints the last one
 package main
@@ -104,6 +104,7 @@ func main() {
 	id := flag.Uint("id", 0, "replica: its place in -peers, if several are on this machine")
 	control := flag.String("control", "", `replica: a socket for "wirepaxos status"`)
 	storage := flag.String("storage", "wal", "replica: wal or memory")
+	bootstrap := flag.Bool("bootstrap", false, "replica: begin a new cluster; only at the first start")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -118,7 +119,7 @@ func main() {
 		err = last(ctx, client)
 	default:
 		err = serve(ctx, replica.Config{File: f, Node: uint16(*id), StateDir: *dir, KeyFile: *key,
-			Control: *control})
+			Control: *control, Bootstrap: *bootstrap})
 	}
 	if err != nil {
 		log.Fatal(err)

@@ -8,6 +8,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -58,8 +59,10 @@ func main() {
 	}
 	id, err := strconv.Atoi(os.Args[3])
 	must(err)
-	_, err = replica.Open(replica.Config{File: f, KeyFile: os.Args[2], Node: uint16(id),
-		StateDir: os.Args[4], Machine: echo{}})
+	c := replica.Config{File: f, KeyFile: os.Args[2], Node: uint16(id), StateDir: os.Args[4],
+		Machine: echo{}}
+	must(json.Unmarshal([]byte(`{"Bootstrap": true}`), &c)) // earlier releases lack the field
+	_, err = replica.Open(c)
 	must(err)
 	_, err = io.Copy(io.Discard, os.Stdin)
 	must(err)

@@ -1,0 +1,109 @@
+package admin
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"wirepaxos/cmd/usage"
+	"wirepaxos/paxos/control"
+)
+
+const (
+	// bootstrapPoll is the pause between two requests, each of which renews the permission.
+	bootstrapPoll = control.PermitFor / 20
+	// startGrace is how long the command looks for a node that was started just before it.
+	startGrace = 3 * time.Second
+)
+
+func newAdminBootstrap() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "bootstrap [SOCKET]",
+		Short: "Begin a new, empty cluster",
+		Long: `Begins a new cluster from nodes that wait with empty state directories. Run it
+once, at any of them. It waits for all listed nodes, and names those that are
+missing. If the cluster exists, it changes nothing.
+
+Do not run it for a cluster that has had data, whose disks may only be missing.` + usage.More +
+			`The permission ends two seconds after the command, and is stored nowhere. A node
+with --no-bootstrap takes part in no new cluster.`,
+		Example: "  wirepaxos admin bootstrap",
+		Args:    cobra.MaximumNArgs(1),
+	}
+	f := addFinder(c)
+	c.RunE = func(_ *cobra.Command, args []string) error {
+		socket, first, err := askFirst(f, args)
+		if err != nil {
+			return err
+		}
+		if first.State == control.BootstrapBegan { // before this command
+			first.State = control.BootstrapExists
+		}
+		return awaitBootstrap(socket, first)
+	}
+	return c
+}
+
+// askFirst finds the node, and returns its first answer.
+func askFirst(f *finder, args []string) (socket string, b control.Bootstrap, err error) {
+	for end := time.Now().Add(startGrace); ; time.Sleep(bootstrapPoll) {
+		var sockets []string
+		sockets, err = f.sockets(args)
+		if err == nil {
+			socket = sockets[0]
+			b, err = askBootstrap(socket)
+		}
+		if err == nil || time.Now().After(end) {
+			return socket, b, err
+		}
+	}
+}
+
+func askBootstrap(socket string) (b control.Bootstrap, err error) {
+	err = control.Ask(socket, control.BootstrapRequest, &b)
+	if err == nil {
+		return b, nil
+	}
+	if isRunning(socket) { // it is of a release that lacks the request
+		return control.Bootstrap{State: control.BootstrapExists}, nil
+	}
+	return b, control.Failed("%w", err)
+}
+
+func isRunning(socket string) bool { return control.Ask(socket, "status", new(any)) == nil }
+
+// awaitBootstrap renews the permission until the node has an outcome, which it prints. It prints
+// each thing that the node waits for once that has lasted for a second.
+func awaitBootstrap(socket string, b control.Bootstrap) (err error) {
+	var waits, printed string
+	var since time.Time
+	isOpening := func() bool { return b.State == control.BootstrapBegan && !isRunning(socket) }
+	for b.State == control.BootstrapWaits || isOpening() {
+		if b.Text != waits {
+			waits, since = b.Text, time.Now()
+		}
+		if waits != "" && waits != printed && time.Since(since) > time.Second {
+			printed = waits
+			fmt.Fprintln(stderr, waits)
+		}
+		time.Sleep(bootstrapPoll)
+		b, err = askBootstrap(socket)
+		if err != nil {
+			return err
+		}
+	}
+	switch {
+	case b.State == control.BootstrapForbidden:
+		return control.Failed("this node runs with --no-bootstrap: for a new cluster, restart all " +
+			"listed nodes without that flag")
+	case b.State == control.BootstrapBegan:
+		fmt.Fprintln(stdout, "a new cluster has begun")
+	case b.Text != "":
+		fmt.Fprintf(stdout, "the cluster exists already: nothing was changed. This node is %s\n",
+			b.Text)
+	default:
+		fmt.Fprintln(stdout, "the cluster exists already: nothing was changed")
+	}
+	return nil
+}

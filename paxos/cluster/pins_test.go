@@ -1,0 +1,85 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+
+	"wirepaxos/paxos/internal/found"
+)
+
+// waitingPin is founded.pin of a node that has only waited.
+var waitingPin = withSum(found.Status{ID: 3, Identity: 5,
+	Charter: found.Charter{Servers: []found.Server{{ID: 3, Address: "here"}}}}.Encode())
+
+// leave writes a file as an earlier process has left it.
+func leave(t *testing.T, s *State, ending string, data []byte) {
+	noErrors(t, s.replaceFile(ending, writes(data)))
+}
+
+// secondCluster leaves the record of cluster 5, which was bootstrapped after cluster 7.
+func secondCluster(t *testing.T, d Disk, values map[string]string) {
+	s := NewState(d, "dir", 5, 1, 3)
+	values[keyPin] = pinOf(5, found.Origin{Root: 5, Born: 200})
+	leave(t, s, copyEndings[0], encodeRecord(s.base, 1, values))
+}
+
+// A node's real state counts, whatever a node that had waited in its directory has left there.
+func TestRealStateOutranksWaiting(t *testing.T) {
+	for name, left := range map[string]func(d Disk){
+		"a waiting pin": func(d Disk) { leave(t, foundedOn(d), keyPin, waitingPin) },
+		"a voided record": func(d Disk) {
+			leave(t, foundedOn(d), keyPin, waitingPin)
+			leave(t, nodeOn(d), unpinnedEnding, nil)
+		},
+		"a voided record, after an earlier recovery": func(d Disk) {
+			leave(t, foundedOn(d), "old.toml", (&File{Cluster: 6}).Encode())
+			leave(t, foundedOn(d), keyPin, waitingPin)
+			leave(t, nodeOn(d), unpinnedEnding, nil)
+		},
+		"a cluster that has not begun": func(d Disk) {
+			leave(t, foundedOn(d), keyPin, withSum([]byte(pinOf(5, found.Origin{}))))
+		},
+		"a cluster in which nobody has voted": func(d Disk) {
+			secondCluster(t, d, map[string]string{})
+			leave(t, nodeOn(d), unpinnedEnding, nil)
+		},
+	} {
+		f := recordFile(StorageWAL)
+		d := format2Disk(t, f)
+		left(d)
+		for start := range 2 {
+			if got := textOf(foundedOn(d), keyPin); got != string(withSum(f.Charter)) {
+				t.Errorf("%s: start %d has the pin %q", name, start, got)
+			}
+			noErrors(t, nodeOn(d).Upgrade(f))
+		}
+	}
+}
+
+func TestWaitingVoidsNothing(t *testing.T) {
+	d := format2Disk(t, recordFile(StorageWAL))
+	noErrors(t, foundedOn(d).Replace(keyPin, writes(waitingPin)))
+	if d.cached[testBase+unpinnedEnding] != nil {
+		t.Error(listing(d))
+	}
+}
+
+// Both clusters may have answered writes, so only the operator can choose.
+func TestTwoClustersThatRan(t *testing.T) {
+	for _, isVoided := range []bool{false, true} {
+		f := recordFile(StorageWAL)
+		d := format2Disk(t, f)
+		secondCluster(t, d, map[string]string{keyMarker: "1"})
+		if isVoided {
+			leave(t, nodeOn(d), unpinnedEnding, nil)
+		}
+		const want = "0x0000000000000007 is the older one, and 0x0000000000000005 the newer one"
+		if got := textOf(foundedOn(d), keyPin); !strings.Contains(got, want) {
+			t.Errorf("it has %q", got)
+		}
+		NewState(d, "dir", 5, 1, 3).Discard()
+		if got := textOf(foundedOn(d), keyPin); got != string(withSum(f.Charter)) {
+			t.Errorf("without the newer one it has %q", got)
+		}
+	}
+}

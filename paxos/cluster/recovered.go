@@ -1,0 +1,54 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+)
+
+// recoveredEnding is the extension of a copy of the cluster file. A node has it if a disaster
+// recovery has made its cluster, and no pin says so. It lets a later recovery of the old cluster
+// find the writes that it would drop (PROTOCOL.md, N8).
+const recoveredEnding = "recovered"
+
+// KeepRecovered writes that copy, if f is one group of such a cluster. It skips an unchanged one.
+func (s *State) KeepRecovered(f *File) error {
+	if f.First == 0 || f.bootstraps {
+		return nil
+	}
+	text := f.Encode()
+	old, err := s.readFile(recoveredEnding)
+	if err == nil && bytes.Equal(old, text) {
+		return nil
+	}
+	return s.replaceFile(recoveredEnding, writes(text))
+}
+
+// RecoveredCopy is a copy that KeepRecovered has written.
+type RecoveredCopy struct {
+	Cluster uint64
+	Path    string
+	File    *File // nil after an error
+	Err     error
+}
+
+// Recovered returns the copies for a group in the directory of s, of any cluster and node.
+func (s *State) Recovered(group uint16) (copies []RecoveredCopy, err error) {
+	names, err := s.list()
+	for _, name := range names {
+		var c RecoveredCopy
+		var itsGroup, node uint16
+		_, _ = fmt.Sscanf(name, "c%16x-g%d-n%d", &c.Cluster, &itsGroup, &node) // compared below
+		owner := NewState(s.disk, s.dir, c.Cluster, group, node)
+		if name != owner.base+"."+recoveredEnding {
+			continue
+		}
+		c.Path = owner.path(recoveredEnding)
+		var text []byte
+		text, c.Err = owner.readFile(recoveredEnding)
+		if c.Err == nil {
+			c.File, c.Err = parseTOML(c.Path, text)
+		}
+		copies = append(copies, c)
+	}
+	return copies, err
+}
