@@ -341,12 +341,10 @@ func (s *Server) announce() {
 // reply. asker is nil on remote replicas; the originating replica has validated the arguments.
 type localHandler func(s *Server, asker *conn, args [][]byte) ([]string, error)
 
-// localHandlers lists the cluster-wide commands. The query sent to peers is the command itself.
+// localHandlers lists the cluster-wide commands, with those of censusHandlers. The query sent to
+// peers is the command itself.
 var localHandlers = map[string]localHandler{
-	"pubsub|channels": channelsHere(ordinary), "pubsub|shardchannels": channelsHere(sharded),
-	"pubsub|numsub": subscribersHere(ordinary), "pubsub|shardnumsub": subscribersHere(sharded),
-	"pubsub|numpat": channelsHere(pattern),
-	"client|list":   listHere, "client|kill": killHere, "client|unblock": unblockHere,
+	"client|list": listHere, "client|kill": killHere, "client|unblock": unblockHere,
 	"client|pause": pauseHere, "client|unpause": unpauseHere,
 }
 

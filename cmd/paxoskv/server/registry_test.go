@@ -42,7 +42,7 @@ func TestCountsFollowTheClients(t *testing.T) {
 	all.await(func() bool { return c.do(scriptPublishes) == ":0" })
 }
 
-// Neither a PUBLISH nor a burst of SUBSCRIBE needs more than an entry or so.
+// A PUBLISH and a burst of SUBSCRIBE take one entry each, and PUBSUB none.
 func TestEntriesOfPubSub(t *testing.T) {
 	all := startRegistered(t)
 	const n = 200
@@ -57,7 +57,7 @@ func TestEntriesOfPubSub(t *testing.T) {
 		subscriber.expectReply("*3 $9 subscribe…")
 	}
 	for range n {
-		c.expect("PUBLISH c7 x => :1")
+		c.expect("PUBLISH c7 x => :1\nPUBSUB NUMSUB c7 => *2 $2 c7 :1")
 	}
 	if entries := all.applied.Load() - before; entries > n+n/2 {
 		t.Errorf("they took %d entries", entries)
@@ -110,7 +110,7 @@ func TestSubscribeWithoutQuorum(t *testing.T) {
 	s.quorum.lose(errors.New("alone"))
 	waiting.send("SUBSCRIBE news")
 	all.subscriber(2, "SUBSCRIBE +switch-master")
-	old.expect("UNSUBSCRIBE => *3…")
+	old.expect("UNSUBSCRIBE => *3…\nPUBSUB NUMSUB news => -CLUSTERDOWN alone")
 	gone := all.dial(2)
 	gone.send("SUBSCRIBE news")
 	gone.Close()

@@ -21,11 +21,11 @@ var subscriptionCommands = []command{
 	row("punsubscribe", -1, whileSubscribed|subscribes, unsubscribe(pattern)),
 	row("sunsubscribe", -1, whileSubscribed|subscribes, unsubscribe(sharded)),
 	row("pubsub", -2, parent, nil),
-	clusterWide("pubsub|channels", -2, writeChannels),
-	clusterWide("pubsub|shardchannels", -2, writeChannels),
-	clusterWide("pubsub|numsub", -2, writeSubscribers),
-	clusterWide("pubsub|shardnumsub", -2, writeSubscribers),
-	clusterWide("pubsub|numpat", 2, func(out *store.Replies, _ [][]byte, answers [][]string) {
+	censusRow("pubsub|channels", -2, writeChannels),
+	censusRow("pubsub|shardchannels", -2, writeChannels),
+	censusRow("pubsub|numsub", -2, writeSubscribers),
+	censusRow("pubsub|shardnumsub", -2, writeSubscribers),
+	censusRow("pubsub|numpat", 2, func(out *store.Replies, _ [][]byte, answers [][]string) {
 		out.Int(int64(len(union(answers))))
 	}),
 }
@@ -178,15 +178,15 @@ func (c *conn) notice(command, name []byte, kind int) {
 	}
 }
 
-func channelsHere(kind int) localHandler {
-	return func(s *Server, _ *conn, args [][]byte) ([]string, error) {
+func channelsIn(kind int) censusHandler {
+	return func(from census, args [][]byte) ([]string, error) {
 		if len(args) > 3 {
 			return nil, errSubcommand(args)
 		}
 		if len(args) == 3 && isLongSearch(args[2]) {
 			return nil, errSearch
 		}
-		return slices.DeleteFunc(s.hub.channels(kind, ""), func(name string) bool {
+		return slices.DeleteFunc(from.topics(kind), func(name string) bool {
 			return len(args) == 3 && !store.Match(args[2], []byte(name))
 		}), nil
 	}
@@ -203,10 +203,10 @@ func writeChannels(out *store.Replies, _ [][]byte, answers [][]string) {
 	writeTexts(out, out.Array, union(answers))
 }
 
-func subscribersHere(kind int) localHandler {
-	return func(s *Server, _ *conn, args [][]byte) (counts []string, _ error) {
+func subscribersIn(kind int) censusHandler {
+	return func(from census, args [][]byte) (counts []string, _ error) {
 		for _, name := range args[2:] {
-			counts = append(counts, strconv.Itoa(s.hub.subscribers(kind, string(name))))
+			counts = append(counts, strconv.Itoa(from.subscribers(kind, string(name))))
 		}
 		return counts, nil
 	}

@@ -83,6 +83,14 @@ type subscription struct {
 	node   uint16
 }
 
+func newSubscription(node uint16, c TopicCount) subscription {
+	one := subscription{TopicCount: c, node: node}
+	if c.Kind == ToPattern {
+		one.prefix = LiteralPrefix(c.Name)
+	}
+	return one
+}
+
 func (a subscription) less(b subscription) bool {
 	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.prefix, b.prefix),
 		strings.Compare(a.Name, b.Name), cmp.Compare(a.node, b.node)) < 0
@@ -139,10 +147,7 @@ func (s *dataset) updateSubscribers(d *decoder) {
 
 // set stores a count, and returns by how much the node's number of topics has changed.
 func (t *subscribers) set(node uint16, c TopicCount) (added int) {
-	one := subscription{TopicCount: c, node: node}
-	if c.Kind == ToPattern {
-		one.prefix = LiteralPrefix(c.Name)
-	}
+	one := newSubscription(node, c)
 	if _, had := t.all.Delete(one); had {
 		added--
 	}
@@ -179,23 +184,53 @@ func (t *subscribers) save(w *encoder, flush func() bool) {
 	}
 }
 
+// Census is a snapshot of the subscriptions of all replicas. It needs no lock.
+type Census struct {
+	Names   func(kind int) []string // has a name once for each replica with subscribers to it
+	Clients func(Topic) int
+}
+
+// Census returns the current subscriptions.
+//
+//go:noinline
+func (store *Store) Census() Census {
+	t := datasetOf(store).subscribers.copy()
+	return Census{Names: t.names, Clients: t.clients}
+}
+
+func (t *subscribers) names(kind int) (names []string) {
+	first := newSubscription(0, TopicCount{Topic: Topic{Kind: kind}})
+	t.all.Ascend(first, func(one subscription) bool {
+		if one.Kind == kind {
+			names = append(names, one.Name)
+		}
+		return one.Kind == kind
+	})
+	return names
+}
+
+func (t *subscribers) clients(of Topic) (clients int) {
+	t.all.Ascend(newSubscription(0, TopicCount{Topic: of}), func(one subscription) bool {
+		if one.Topic == of {
+			clients += one.Clients
+		}
+		return one.Topic == of
+	})
+	return clients
+}
+
 // countReceivers returns how many clients of all replicas get a message. It charges for that.
 func (c *call) countReceivers(m message) (receivers int) {
 	t := &c.subscribers
 	if t.all.Len() == 0 {
 		return 0
 	}
-	exact := subscription{TopicCount: TopicCount{Topic: Topic{ToChannel, borrow(m.channel)}}}
+	exact := Topic{ToChannel, borrow(m.channel)}
 	if m.sharded {
 		exact.Kind = ToShard
 	}
 	c.spend(findSteps(t.all.Len(), len(m.channel)), 0)
-	t.all.Ascend(exact, func(one subscription) bool {
-		if one.Topic == exact.Topic {
-			receivers += one.Clients
-		}
-		return one.Topic == exact.Topic
-	})
+	receivers = t.clients(exact)
 	if !m.sharded {
 		receivers += c.countMatches(exact.Name)
 	}
