@@ -47,6 +47,9 @@ func (o *ordinary) playOrdinary(seed uint64) {
 	if o.w.profile.duplicates || c.percent(80) {
 		enabled = append(enabled, someOf(&c.random, copyEvents, c.between(1, 2))...)
 	}
+	if c.percent(40) { // as one of otherEvents, a change would meet few faults
+		enabled = append(enabled, (*composer).changeMembers)
+	}
 	events := slices.Concat(enabled, someOf(&c.random, enabled, c.below(3)))
 	for _, e := range someOf(&c.random, events, int64(len(events))) {
 		c.plan(e)
@@ -261,18 +264,28 @@ func (c *composer) cutLink(v *place) {
 	}
 }
 
+// changeMembers adds a member, removes v's, or does both at once or in turn. The smallest cluster
+// must grow first.
 func (c *composer) changeMembers(v *place) {
-	change := step{verb: pick(&c.random, addMember, removeMember, replaceMember, replaceMember),
-		member: v.member}
-	ok := true
-	if change.verb != removeMember {
-		change.at, ok = c.unused(v, false)
-	}
-	if ok {
-		c.then(change)
-	}
-	if ok && change.verb != addMember {
+	change := pick(&c.random, addMember, removeMember, replaceMember, replaceMember)
+	if change == removeMember && len(c.model.Voters()) > 3 {
+		c.then(step{verb: removeMember, member: v.member})
 		c.maybe(40, c.ending(v))
+		return
+	}
+	to, ok := c.unused(v, false)
+	switch {
+	case !ok:
+	case change == replaceMember:
+		c.then(step{verb: replaceMember, at: to, member: v.member})
+		c.maybe(40, c.ending(v))
+	case change == removeMember:
+		c.then(step{verb: addMember, at: to})
+		c.at += c.model.NoticeNs // an operator waits for the first change
+		c.later(step{verb: removeMember, member: v.member})
+		c.maybe(40, c.ending(v))
+	default:
+		c.then(step{verb: addMember, at: to})
 	}
 }
 
