@@ -33,8 +33,9 @@ func (c keyChecker) Handle(_ context.Context, r slog.Record) error {
 func TestRecordsHaveNoKeyTwice(t *testing.T) {
 	log := slog.New(keyChecker{slog.DiscardHandler, t})
 	for kind := paxos.EventLeading; kind.String() != "?"; kind++ {
-		logNotice(log, &Notice{Node: 4, Event: paxos.Event{Kind: kind, Node: 1, Instance: 1, Count: 1,
+		e := paxos.Event{Kind: kind, Node: 1, Instance: 1, Count: 1, Level: paxos.Level{Library: 1},
 			Ballot: paxos.MakeBallot(2, 4), Other: paxos.MakeBallot(3, 9),
-			Leadership: paxos.Leadership{Cause: paxos.CauseStuck}, Level: paxos.Level{Library: 1}}})
+			Leadership: paxos.Leadership{Cause: paxos.CauseStuck}}
+		logNotice(log, &Notice{Node: 4, Event: e})
 	}
 }
