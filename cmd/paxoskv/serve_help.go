@@ -6,9 +6,9 @@ import (
 )
 
 const serveText = `Runs a replica and serves Redis clients. With --peers a cluster needs no file:
-run the same line on every machine and at every start. The cluster bootstraps
-once all peers have started. Without --password-file only clients on this
-machine are served.` + usage.More + peers.Help + `
+run the same line on every machine and at every start. Begin a new store with
+"paxoskv admin bootstrap". Without --password-file only clients on this machine
+are served.` + usage.More + peers.Help + `
 
 In the file of --password-file, a line "take OLD" names a further password
 that the replica accepts. Apart from that, the password is the one line of the

@@ -73,7 +73,7 @@ On Ctrl-C or SIGTERM the process transfers leadership and shuts down gracefully.
 
 func roleExamples(name string) string {
 	node := fmt.Sprintf("--config cluster.toml --id %d", roleTexts[name].id)
-	measured, durable := node, node
+	measured, durable := node, node+" --key cluster.key"
 	if name == "replica" {
 		measured = "--peers MAC1,MAC2,MAC3"
 		durable = "--peers host1,host2,host3 --key cluster.key"

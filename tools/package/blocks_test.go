@@ -90,7 +90,6 @@ var exceptions = []exception{
 	{"getting-started.md", "make build", notYet},
 	{"getting-started.md", "redis-cli -p 7001", notYet},
 	{"library.md", "if command.Level >= 1", "it is an excerpt of no program"},
-	{"cluster-files.md", "echo WIREPAXOS_NO_", notYet},
 	{"cluster-files.md", "sudo -u wirepaxos wirepaxos acceptor init", notYet},
 	{"operations.md", "degraded: ", isOutput},
 	{"operations.md", "systemctl enable --now wirepaxos-metrics", needsUnits},

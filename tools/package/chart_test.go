@@ -117,6 +117,7 @@ func TestChartDefaults(t *testing.T) {
 		"PodDisruptionBudget kv-paxoskv spec selector matchLabels": labels,
 		pod + "containers 0 lifecycle preStop sleep seconds":       30,
 		pod + "terminationGracePeriodSeconds":                      60,
+		pod + "topologySpreadConstraints 0 whenUnsatisfiable":      "DoNotSchedule",
 		pod + "hostNetwork":                                        nil,
 		"ServiceMonitor":                                           nil,
 		"PrometheusRule":                                           nil,
@@ -134,6 +135,28 @@ func TestChartGrowth(t *testing.T) {
 	same(t, "peers", strings.Count(field(five, peerList).(string), ","), 4)
 	same(t, "with peers", render(t, "--set existingSecret=mine,peers=5"), three)
 	same(t, "as an upgrade", render(t, "--set existingSecret=mine,replicas=5 --is-upgrade"), five)
+}
+
+// A pod may bootstrap only while the hook of the installation has run, and no later one.
+func TestChartBootstrapsOnce(t *testing.T) {
+	permits := func(release map[string]any, absent string) bool {
+		value := serveFlag(release, "--bootstrap")
+		for _, source := range field(release, pod+"containers 0 envFrom").([]any) {
+			name := field(source, "configMapRef name").(string)
+			set, ok := field(release, "ConfigMap "+name+" data PAXOSKV_BOOTSTRAP").(string)
+			if ok && name != absent {
+				value = set
+			}
+		}
+		return value == "true"
+	}
+	release := render(t, "--set existingSecret=mine")
+	same(t, "during the installation", permits(release, "kv-paxoskv-founded"), true)
+	same(t, "afterwards", permits(release, ""), false)
+	same(t, "without hooks", permits(render(t, "--set existingSecret=mine --no-hooks"), ""), false)
+	same(t, "its hook",
+		field(release, "ConfigMap kv-paxoskv-bootstrap metadata annotations helm.sh/hook"),
+		"pre-install")
 }
 
 // Only the generated Secret may depend on what Kubernetes has: `helm template` looks up nothing.

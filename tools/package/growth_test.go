@@ -14,6 +14,8 @@ const (
 	nodeSocket     = "/run/wirepaxos/node-1/control"
 	filesPage      = "../../docs/cluster-files.md"
 	operationsPage = "../../docs/operations.md"
+
+	installLines = 11 // the commands below "Installing plain replicas"
 )
 
 // do runs lines of the runbook on a machine, and does what systemd would do.
@@ -38,12 +40,24 @@ func (m *machines) do(id int, lines ...string) {
 
 // install installs plain replicas on three machines, and returns the line of a client.
 func (m *machines) install() string {
-	lines := manualLines(m.t, filesPage, "## Installing plain replicas", 8)
+	lines := manualLines(m.t, filesPage, "## Installing plain replicas", installLines)
+	m.do(1, lines[2])
 	for id := 1; id <= 3; id++ {
-		m.do(id, lines[:5]...)
+		m.giveKey(id)
+		m.do(id, lines[0], lines[1], lines[3], lines[4], lines[5], lines[6], lines[7])
 	}
+	m.insist(lines[8])
 	m.vote(nodeSocket, 1, 2, 3)
-	return lines[6]
+	m.do(1, lines[9])
+	return strings.Replace(lines[10], "client4.key", m.path(1, "home/client4.key"), 1)
+}
+
+// giveKey copies the key of machine 1 to a machine, and creates the key's owner there.
+func (m *machines) giveKey(id int) {
+	m.sh(id, "echo wirepaxos:x:0:0::/:/bin/sh > /etc/passwd")
+	if id != 1 {
+		run(m.t, "cp", "-a", m.path(1, "etc/wirepaxos/cluster.key"), m.path(id, "etc/wirepaxos"))
+	}
 }
 
 // handOver makes a node the leader.
@@ -71,8 +85,9 @@ func (m *machines) join(id int, add, start string) {
 	m.t.Helper()
 	_, flags, _ := strings.Cut(m.insist(add), "--peers ")
 	list, _, _ := strings.Cut(flags, " ")
+	m.giveKey(id)
 	m.do(id, "echo WIREPAXOS_PEERS="+list+" > /etc/wirepaxos/node-1.env",
-		"echo WIREPAXOS_NO_BOOTSTRAP=true >> /etc/wirepaxos/node-1.env",
+		"echo WIREPAXOS_KEY=/etc/wirepaxos/cluster.key >> /etc/wirepaxos/node-1.env",
 		strings.Replace(start, "@4", "@1", 1))
 }
 
@@ -119,7 +134,8 @@ func TestLongGrowAndShrink(t *testing.T) {
 	m.join(6, strings.Replace(replace, "2 MAC4", "3 MAC6", 1), asNode(grow[2]))
 	m.vote(nodeSocket, 1, 4, 5, 6)
 	goesOn()
-	m.sh(2, "wirepaxos client --interface eth1 --peers MAC1,MAC4,MAC5 --id 5")
+	m.sh(2, "wirepaxos client --interface eth1 --peers MAC1,MAC4,MAC5 --id 5 "+
+		"--key /etc/wirepaxos/cluster.key")
 }
 
 // A store is refused on the queue of a node, and runs beside it as the runbook says. A cluster
@@ -129,14 +145,16 @@ func TestLongTwoServicesAndAFile(t *testing.T) {
 	m := newMachines(t, "share", 3, netlab.HostSpec{Queues: 2,
 		Steer: []netlab.Rule{{Offset: 12, Bytes: []byte{0x88, 0xB6}, Queue: 1}}})
 	m.install()
-	out, err := m.try(1, "paxoskv serve --peers MAC1,MAC2,MAC3")
+	out, err := m.try(1, "paxoskv serve --peers MAC1,MAC2,MAC3 --key /etc/wirepaxos/cluster.key")
 	if err == nil || !strings.Contains(out, "queue 0") {
 		t.Errorf("a store on the queue of a node: %v\n%s", err, out)
 	}
-	lines := manualLines(t, "../../docs/nic.md", "## Two services on one NIC", 5)
+	lines := manualLines(t, "../../docs/nic.md", "## Two services on one NIC", 6)
 	for id := 1; id <= 3; id++ {
+		m.sh(id, "cp -a /etc/wirepaxos/cluster.key /etc/wirepaxos/paxoskv.key")
 		m.do(id, lines[1:]...) // the lab's switch steers, as a veth has no rules
 	}
+	m.insist("paxoskv admin bootstrap")
 	m.expect(1, "SET k v", "+OK")
 
 	cluster := m.status(1, nodeSocket).Cluster
@@ -153,10 +171,12 @@ func TestLongReplacedMachine(t *testing.T) {
 	tier.Long(t)
 	m := newMachines(t, "swap", 4, netlab.HostSpec{})
 	t.Parallel()
-	const list = "echo WIREPAXOS_PEERS=kv1.example,kv2.example,kv3.example > /etc/wirepaxos/node-1.env"
+	const list = `printf '%s\n' WIREPAXOS_PEERS=kv1.example,kv2.example,kv3.example ` +
+		"WIREPAXOS_INSECURE=true > /etc/wirepaxos/node-1.env"
 	for id := 1; id <= 3; id++ {
 		m.do(id, list, "systemctl start wirepaxos@1")
 	}
+	m.insist("wirepaxos admin bootstrap")
 	m.vote(nodeSocket, 1, 2, 3)
 	before := m.status(2, nodeSocket)
 	_ = m.end("wirepaxos@2", syscall.SIGKILL)

@@ -15,8 +15,8 @@ import (
 func TestLongGuidesOverAFXDP(t *testing.T) {
 	tier.Long(t)
 	files := followLibrary(t, 7471).files
-	service := manualLines(t, libraryPage, "## AF_XDP and a pinned core", 3)
-	store := manualLines(t, "../../docs/store.md", "## Over AF_XDP", 1)[0]
+	service := manualLines(t, libraryPage, "## AF_XDP and a pinned core", 4)
+	store := manualLines(t, "../../docs/store.md", "## Over AF_XDP", 2)
 	m := newMachines(t, "xdp", 4, netlab.HostSpec{})
 	t.Parallel()
 	m.sh(1, writeFile("main.go", files["main.go"])+writeFile("machine.go", files["machine.go"])+
@@ -44,10 +44,12 @@ func TestLongGuidesOverAFXDP(t *testing.T) {
 		}
 	}
 	start(service[0], service[1])
-	m.shows(4, service[0]+"\n"+service[2], `^\d+\n$`)
+	m.insist(service[2])
+	m.shows(4, service[0]+"\n"+service[3], `^\d+\n$`)
 	checkAndEnd("counters", "state.sock")
 
-	start("export PAXOSKV_CONTROL=kv.sock", store)
+	start("export PAXOSKV_CONTROL=kv.sock", store[0])
+	m.insist(store[1] + " kv.sock")
 	m.expect(1, "SET k four", "+OK")
 	m.expect(2, "STRLEN k", ":4")
 	checkAndEnd("paxoskv", "kv.sock")
@@ -75,8 +77,8 @@ func TestLongStoreManual(t *testing.T) {
 	share("paxoskv.key")
 	share("paxoskv.password")
 	each(user, writeFiles(t, page), install[3], install[4])
-	m.shows(1, install[5], "^well: ")
-	each(install[6])
+	m.insist(install[5])
+	m.shows(1, install[6], "^well: ")
 	auth := "AUTH " + m.sh(1, "cat /etc/wirepaxos/paxoskv.password")
 	m.expect(1, auth+"SET k four", "+OK")
 	m.shows(2, manualLines(t, operationsPage, "## The status", 1)[0], "^well: ")
@@ -93,8 +95,8 @@ func TestLongStoreManual(t *testing.T) {
 	each(key[6:]...)
 	share("paxoskv.key")
 
-	forClient := manualLines(t, filesPage, "## Installing plain replicas", 8)[7]
-	m.do(4, "umask 077; "+strings.Replace(forClient, "cluster.key", "paxoskv.key", 1),
+	forClient := manualLines(t, filesPage, "## Installing plain replicas", installLines)[9]
+	m.do(4, strings.Replace(forClient, "cluster.key", "paxoskv.key", 1),
 		"wirepaxos client --peers kv1.example,kv2.example,kv3.example --id 4 --key client4.key "+
 			"--values 10 --warmup 0s --ready 1h")
 
@@ -114,12 +116,12 @@ func (m *machines) recoverStore(auth string) {
 		_ = m.end(fmt.Sprint("paxoskv@", id), syscall.SIGKILL)
 		m.sh(id, "mv /var/lib/paxoskv /var/lib/lost")
 	}
-	recovery := manualLines(m.t, page, "## A lost quorum", 9)
+	recovery := manualLines(m.t, page, "## A lost quorum", 8)
 	recovery[2] = strings.TrimPrefix(recovery[2], "sudo -u wirepaxos ")
-	m.do(1, recovery[:5]...)
-	m.do(2, recovery[3], recovery[5], recovery[6])
-	m.shows(1, recovery[7], `\n2 .* spare +ok `)
-	m.insist(recovery[8])
+	m.do(1, recovery[:4]...)
+	m.do(2, recovery[4], recovery[5])
+	m.shows(1, recovery[6], `\n2 .* spare +ok `)
+	m.insist(recovery[7])
 	m.expect(2, auth+"STRLEN k", ":4")
 
 	// The recovery is run once more by mistake. Then the disk of machine 3 turns up.
@@ -132,7 +134,7 @@ func (m *machines) recoverStore(auth string) {
 		"/mnt/found", found+" --state "+m.path(2, "var/lib/paxoskv")).Replace(again))
 	m.sh(3, "mv /var/lib/lost /var/lib/paxoskv")
 	for id := 1; id <= 3; id++ {
-		m.do(id, recovery[4])
+		m.do(id, recovery[3])
 	}
 	m.expect(1, auth+"STRLEN k", ":4")
 
@@ -141,6 +143,6 @@ func (m *machines) recoverStore(auth string) {
 		m.do(id, recovery[0])
 	}
 	m.do(1, "wirepaxos cluster new --from /var/lib/paxoskv/founded.toml --state /var/lib/paxoskv "+
-		"> /dev/null", recovery[4])
+		"> /dev/null", recovery[3])
 	m.expect(1, auth+"STRLEN k", ":4")
 }

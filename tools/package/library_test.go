@@ -69,6 +69,9 @@ func checkedCommands(text string, port int) string {
 		// A replica that has ended fails the wait for the cluster, and so does each half of a line.
 		" serve &", ` serve & replicas+=" $!";`,
 		"do sleep 1", "do for r in $replicas; do kill -0 $r; done; sleep 1",
+		"wirepaxos admin bootstrap node1.sock", // a busy machine may start the replica late
+		"until [ -S node1.sock ]; do kill -0 $replicas; sleep 1; done; " +
+			"wirepaxos admin bootstrap node1.sock",
 		" && wait", "; wait; replicas=",
 		" && ", "; ",
 		"9465", fmt.Sprint(port + 5),

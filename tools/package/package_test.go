@@ -235,6 +235,25 @@ func TestNextStep(t *testing.T) {
 	}
 }
 
+// An upgrade warns of a node that would refuse its next start.
+func TestUpgradeWarnsOfAMissingKey(t *testing.T) {
+	root := t.TempDir()
+	for _, name := range []string{"getent", "useradd", "install", "systemctl", "firewall-cmd"} {
+		must(t, os.WriteFile(root+"/"+name, []byte("#!/bin/sh\n"), 0o755))
+	}
+	t.Setenv("PATH", root+":"+os.Getenv("PATH"))
+	t.Setenv("DPKG_ROOT", root)
+	must(t, os.MkdirAll(root+"/etc/wirepaxos", 0o755))
+	for settings, warns := range map[string]bool{"#PAXOSKV_KEY=k": true, "PAXOSKV_TLS_KEY=k": true,
+		"PAXOSKV_KEY=k": false, "OPTIONS=--key k": false, "PAXOSKV_INSECURE=true": false} {
+		must(t, os.WriteFile(root+"/etc/wirepaxos/paxoskv-1.env", []byte(settings+"\n"), 0o644))
+		out := run(t, "sh", "scripts/install.sh", "configure", "0.10.0")
+		if strings.Contains(out, "names no key") != warns {
+			t.Errorf("with %s it says %q", settings, out)
+		}
+	}
+}
+
 // checkLinks checks that each link in the pages of an unpacked package leads to one of its files.
 func checkLinks(t *testing.T, root string) {
 	pages, _ := filepath.Glob(root + "/usr/share/*/*/*.md") // the pattern is valid

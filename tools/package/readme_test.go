@@ -13,7 +13,7 @@ import (
 )
 
 // readmeLines is the number of commands below "Run the store".
-const readmeLines = 4
+const readmeLines = 5
 
 // readmeNICLines is the number below "Measure your NIC": the one command, and the lines by hand.
 const readmeNICLines = 6
@@ -53,9 +53,14 @@ func TestLongReadmeOverEthernet(t *testing.T) {
 	m.shows(4, twoSteps+client+"\n"+lines[4], "sweep-curve.svg")
 	killAll()
 	replica, _, _ = strings.Cut(replica, " --experiment")
+	replica += " --insecure"
 	client, _, _ = strings.Cut(client, " --sweep")
 	client += " --duration 2s"
-	startAll()
+	for id := 1; id <= 3; id++ {
+		m.start(id, setUp, replica)
+	}
+	m.insist("wirepaxos admin bootstrap " + socket)
+	m.vote(socket, 1, 2, 3)
 	m.sh(4, client)
 	if out, _ := m.try(1, client); !strings.Contains(out, "run the client on another machine") {
 		t.Errorf("a client on the NIC of a replica:\n%s", out)
@@ -105,6 +110,7 @@ func TestReadmeOverNames(t *testing.T) {
 	for id := 2; id <= 3; id++ {
 		m.start(id, "", lines[1])
 	}
+	m.insist(lines[2])
 	m.expect(1, "SET k four", "+OK")
 	const client = "wirepaxos client --peers kv1.example,kv2.example,kv3.example --id 4"
 	if out, _ := m.try(4, client); !strings.Contains(out, "give all nodes --key") {
@@ -150,7 +156,7 @@ func (m *machines) shows(id int, line, pattern string) (out string) {
 func TestLongReadmeOutage(t *testing.T) {
 	tier.Long(t)
 	lines := manualLines(t, "../../README.md", "## Run the store", readmeLines)
-	serve, status, add := lines[1], lines[2], lines[3]
+	serve, status, add := lines[1], lines[3], lines[4]
 	m := newMachines(t, "outage", 4, netlab.HostSpec{})
 	t.Parallel()
 	m.sh(1, lines[0])
@@ -169,6 +175,7 @@ func TestLongReadmeOutage(t *testing.T) {
 	all(`^unknown: the node is starting: .*kv3.example.*exit 3`, "", 1)
 	m.start(2, "", serve)
 	m.start(3, "", serve)
+	m.insist(lines[2])
 	all(`^well: .*1 more machine may fail.*exit 0`, "", 1, 2, 3)
 	m.expect(1, "SET k four", "+OK")
 

@@ -325,7 +325,7 @@ func (s *site) encrypt(release string, goesOn func()) {
 		"/run/wirepaxos/client/control"
 	s.launch("client", release+client)
 	goesOn()
-	s.follow("## Encrypting an older cluster")
+	s.follow("## Turning encryption on")
 	s.sh("wirepaxos key reload /run/wirepaxos/client/control")
 	goesOn()
 	said := s.sh("wirepaxos key status /run/wirepaxos/*/control")

@@ -33,8 +33,8 @@ to two lines "take KEY" for other accepted keys. KEY may be the word plain. Key
 rotation, also to or from plain, has three steps: accept the new key too; send
 with it and still accept the old one; drop the old one. For each step edit and
 reload the files on all machines.` + usage.More +
-			`A key also encrypts the frames if the cluster file says encrypt = true, as new
-ones and --peers do. Otherwise see upgrading.md, "Encrypting an older cluster".`,
+			`A key also encrypts the frames, unless the cluster file says encrypt = false.
+Then see upgrading.md, "Turning encryption on".`,
 		Example: `  wirepaxos key new cluster.key
   wirepaxos key client --id 54 cluster.key > client4.key
   wirepaxos key caller cluster.key > caller.key    # for replica.Dial`,

@@ -40,8 +40,9 @@ extraVolumeMounts: []
 # that were restarted before this one may not have found each other.
 stopDelaySeconds: 30
 
-# preferred: pods share a node if they must. required: they never do.
-antiAffinity: preferred
+# spread: pods share a node only if every node has one. required: they never do. preferred: they
+# also do if the other nodes are full, so one machine may hold a majority of the volumes.
+antiAffinity: spread
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""

@@ -309,9 +309,14 @@ func loseAllVolumes() error {
 	if err != nil {
 		return err
 	}
+	return awaitWaiting()
+}
+
+// awaitWaiting waits until the first pod asks for an operator's permission to bootstrap.
+func awaitWaiting() error {
 	return eventually(func() error {
 		log, err := output("kubectl logs " + pods[0])
-		if err == nil && !strings.Contains(log, "--no-bootstrap") {
+		if err == nil && !strings.Contains(log, "admin bootstrap") {
 			err = fmt.Errorf("%s does not say that it may not bootstrap a store:\n%s", pods[0], log)
 		}
 		return err
@@ -333,7 +338,13 @@ func applyRendered() error {
 			",existingSecret=kv-paxoskv,replicas=", replicas)) // Helm has kept this Secret
 		err = errors.Join(err, write("/run/rendered.yaml", objects))
 		if err == nil {
-			err = run("kubectl apply -f /run/rendered.yaml", rollout)
+			err = run("kubectl apply -f /run/rendered.yaml")
+		}
+		if err == nil && replicas == 1 {
+			err = errors.Join(awaitWaiting(), run(admin+"bootstrap"))
+		}
+		if err == nil {
+			err = run(rollout)
 		}
 		if err == nil {
 			err = awaitVoters(replicas)

@@ -15,5 +15,13 @@ case "$1 $2" in
 	;;
 *)
 	echo "Nodes run the old wirepaxos until they restart: see \"An upgrade\" in $manual/upgrading.md"
+	# Without this, a reboot of all machines could be the first to show that the nodes need a step.
+	for settings in "$DPKG_ROOT"/etc/wirepaxos/paxoskv-*.env "$DPKG_ROOT"/etc/wirepaxos/node-*.env; do
+		named='^[^#]*((PAXOSKV|WIREPAXOS)_(KEY|INSECURE)=|--key|--insecure|--experiment)'
+		if [ -f "$settings" ] && ! grep -Eq "$named" "$settings"; then
+			echo "warning: $settings names no key, so that node may refuse its next start." \
+				"The upgrade steps in $manual/CHANGELOG.md say what to add."
+		fi
+	done
 	;;
 esac

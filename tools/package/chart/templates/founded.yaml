@@ -1,7 +1,20 @@
 {{- /*
-Once the store runs, a hook writes the ConfigMap that sets --no-found. A container reads it at each
-start, so no pod is restarted for it. An upgrade makes up for an installation that timed out.
+Only the hooks of an installation permit the bootstrap. A container reads both ConfigMaps at each
+start, and "founded" wins, so no pod is restarted to end the permission. A tool that skips hooks
+creates neither, and one that ignores their annotations creates both: the pods then wait for
+`admin bootstrap`. An upgrade makes up for an installation that timed out.
 */ -}}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "paxoskv.name" . }}-bootstrap
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{- include "paxoskv.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-install
+data:
+  PAXOSKV_BOOTSTRAP: "true"
+---
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -28,21 +41,6 @@ spec:
             requests: {cpu: 10m}
             limits: {memory: 64Mi}
 ---
-# A tool that runs hooks deletes this at once. One that does not, such as `kubectl apply`, creates
-# the next ConfigMap before the store exists. This one then stays, and lets the pods found it.
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: {{ include "paxoskv.name" . }}-no-hooks
-  namespace: {{ quote .Release.Namespace }}
-  labels: {{- include "paxoskv.labels" . | nindent 4 }}
-  annotations:
-    helm.sh/hook: post-install,post-upgrade
-    helm.sh/hook-weight: "1" # after the Job
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-data:
-  founded: "false"
----
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -53,19 +51,22 @@ metadata:
     helm.sh/hook: post-install,post-upgrade
     helm.sh/hook-weight: "1" # after the Job
 data:
-  founded: "true"
+  PAXOSKV_BOOTSTRAP: "false"
+  founded: "true" # for pods of 0.10.0, during an upgrade and after a rollback
 {{- if not .Values.existingSecret }}
+{{- range list "bootstrap" "founded" }}
 ---
 # Helm does not uninstall hooks. This one replaces the ConfigMap and is then deleted, so that the
-# next installation may bootstrap a store. Only Helm itself takes an object twice, and other tools need
+# next installation begins afresh. Only Helm itself takes an object twice, and other tools need
 # existingSecret.
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "paxoskv.name" . }}-founded
-  namespace: {{ quote .Release.Namespace }}
-  labels: {{- include "paxoskv.labels" . | nindent 4 }}
+  name: {{ include "paxoskv.name" $ }}-{{ . }}
+  namespace: {{ quote $.Release.Namespace }}
+  labels: {{- include "paxoskv.labels" $ | nindent 4 }}
   annotations:
     helm.sh/hook: post-delete
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- end }}
 {{- end }}

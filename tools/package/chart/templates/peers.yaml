@@ -20,4 +20,4 @@ metadata:
   labels: {{- include "paxoskv.labels" . | nindent 4 }}
 data:
   peers: {{ join "," $peers | quote }}
-  founded: "false" # until the hook of founded.yaml has run
+  founded: "true" # for pods of 0.10.0, during an upgrade

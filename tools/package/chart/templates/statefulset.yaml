@@ -29,6 +29,15 @@ spec:
       dnsPolicy: ClusterFirstWithHostNet
       {{- end }}
       terminationGracePeriodSeconds: {{ add .Values.stopDelaySeconds 30 }}
+      {{- if eq .Values.antiAffinity "spread" }}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor # a node that takes no pod, such as a drained one, does not count
+          labelSelector:
+            matchLabels: {{- include "paxoskv.selector" . | nindent 14 }}
+      {{- end }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
@@ -51,7 +60,6 @@ spec:
           args:
             - serve
             - --peers=$(peers)
-            - --no-found=$(founded)
             - --state-dir=/var/lib/paxoskv
             - --key=/etc/paxoskv/cluster.key
             - --password-file=/etc/paxoskv/password
@@ -67,8 +75,8 @@ spec:
             {{- end }}
           envFrom: # the last wins: see founded.yaml
             - configMapRef: {name: {{ $name }}-peers}
+            - configMapRef: {name: {{ $name }}-bootstrap, optional: true}
             - configMapRef: {name: {{ $name }}-founded, optional: true}
-            - configMapRef: {name: {{ $name }}-no-hooks, optional: true}
           env:
             - name: POD_NAME
               valueFrom:
