@@ -61,16 +61,18 @@ func (t *Transport) isProven(p *peer) bool {
 	a, b := &p.candidate.own, &p.candidate.present
 	overlap := min(a.aliveAt, b.aliveAt) - max(a.firstAt, b.firstAt)
 	silence, hold := t.now-min(a.lastAt, b.lastAt), t.holdTime(p)
-	return a.incarnation != b.incarnation && overlap >= hold &&
+	isFenced := a.standing.Yielded && b.incarnation != 0 // it is no restart, so no time is needed
+	return a.incarnation != b.incarnation && (overlap >= hold || isFenced) &&
 		silence < minUnanswered*max(hold, health.Interval)
 }
 
 // isOnTrial reports whether the candidate is another start of a server, and may yet turn out to be
-// a duplicate that has to yield.
+// a duplicate. One without a vote only causes a warning, so its trial ends if the peer has left.
 func (t *Transport) isOnTrial(p *peer) bool {
 	own := &p.candidate.own
-	return own.standing.JoinEpoch != 0 && own.incarnation != t.IncarnationOf(p.nodes.Least()) &&
-		!t.isProven(p)
+	isBesidePeer := own.incarnation != 0 && p.roles != cluster.Client && !t.hasLeft(p)
+	return (own.standing.JoinEpoch != 0 || isBesidePeer) &&
+		own.incarnation != t.IncarnationOf(p.nodes.Least()) && !t.isProven(p)
 }
 
 // keepsCandidate reports whether the candidate goes before another one that has turned up. Several
