@@ -12,8 +12,11 @@ const backpressureRetry Time = 1e6
 func (l *Learner) deliver(now Time, out *Outbox) {
 	w := &l.window
 	if !l.snapshot.frozen && !l.Forked() {
-		for w.Ready(w.Next()) {
-			batch := w.Value()
+		for end := w.End(); w.Next() < end && l.isNextReady(); {
+			var batch []byte
+			if !l.IsNextEmpty() {
+				batch = w.Value()
+			}
 			if !l.mayDeliver(batch, out) {
 				break
 			}
@@ -25,9 +28,17 @@ func (l *Learner) deliver(now Time, out *Outbox) {
 		l.replies.Flush(w.Next(), out)
 	}
 	l.deliverAt = wire.Never
-	if w.Ready(w.Next()) {
+	if l.isNextReady() {
 		l.deliverAt = now + backpressureRetry
 	}
+}
+
+func (l *Learner) isNextReady() bool { return l.window.Ready(l.window.Next()) || l.IsNextEmpty() }
+
+// IsNextEmpty reports whether the next instance is empty whatever was accepted in it, since it lies
+// between a membership change and its taking effect (M8).
+func (l *Learner) IsNextEmpty() bool {
+	return l.window.Next() < l.group.Membership.From && l.Level().Library >= wire.LevelEmptyTail
 }
 
 // mayDeliver appends the next instance to the journal before its delivery. It reports false if the

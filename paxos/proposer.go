@@ -56,6 +56,10 @@ type ProposerConfig struct {
 	Seed          uint64
 	Confined      NodeSet // clients that may use only sessions that they opened
 
+	// Distance is that of the learners. With 0 the proposer does not notice during a membership
+	// change that a quorum has lost delivered values.
+	Distance Instance
+
 	// MissingAfter is how long an unresponsive learner blocks a feature-level upgrade; 0 stands for
 	// ten minutes.
 	MissingAfter Time
@@ -100,6 +104,7 @@ type Proposer struct {
 	raisedAt Instance // above the instance of the last proposed feature-level upgrade
 	gapAt    Time     // earliest time at which a gap may restart phase 1
 	gaps     [MaxNodes]reportedGap
+	cutOffs  uint8 // resignations for lack of copies since it last trimmed
 
 	group      group.View          // roles, voters, quorums and timeouts
 	window     window.Window       // the instances in flight
@@ -114,6 +119,7 @@ type Proposer struct {
 	change     reconfig.Planner    // changes of the membership and the roster
 	levels     tracker.Levels      // the learners' feature levels
 	clock      logclock.Leader
+	learner    *Learner // on the same loop; nil: the node has none
 
 	Counters ProposerCounters
 }
@@ -314,6 +320,7 @@ func (p *Proposer) tickLeading(now Time, news bool, out *Outbox) {
 		if !p.stillLeads(now, out) {
 			return
 		}
+		p.retireOldVoters(now)
 		p.tickMembers(now, out)
 		p.tickLevel(now, out)
 		p.tickBottleneck(now, out)

@@ -33,6 +33,7 @@ func (p *Proposer) onPreVoteAnswer(now Time, m *Message, out *Outbox) {
 // SetLearner names the learner of this proposer's node, which runs on the same loop. While that
 // may lack the state, the proposer leaves elections to others.
 func (p *Proposer) SetLearner(l *Learner) {
+	p.learner = l
 	p.change.Follow(l)
 	p.election.YieldWhile(func() bool { return l.Behind() || !l.register.KnowsLow() })
 }
@@ -139,6 +140,11 @@ func (p *Proposer) stillLeads(now Time, out *Outbox) bool {
 	// A recovery that waits for values has a timeout of its own.
 	excused := p.window.Unchosen() == 0 || p.recovery.Fetches > 0
 	lasted := p.heartbeats.StuckFor(now, p.Counters.Chosen+uint64(p.window.Chosen()), excused)
+	// The unheard learners may just be down, so each such resignation doubles the next wait.
+	if cutOff := p.learners.CutOffFor(now); cutOff > timeout<<p.cutOffs {
+		lasted = cutOff
+		p.cutOffs = min(p.cutOffs+1, maxCutOffs)
+	}
 	if lasted > timeout && len(p.group.Proposers) > 1 {
 		p.resign(now, election.Reason{Cause: CauseStuck, Lasted: lasted}, out)
 		p.election.PreVoteAt(now + 2*p.election.RandomTimeout()) // a rival may have a better path
@@ -186,6 +192,9 @@ func (p *Proposer) resign(now Time, why election.Reason, out *Outbox) {
 // stuckTimeouts is how many leader timeouts a leader survives while nothing is chosen. That happens
 // when Accepts or votes are lost but heartbeats are not, for example in an MTU black hole.
 const stuckTimeouts = 8
+
+// maxCutOffs limits Proposer.cutOffs.
+const maxCutOffs = 6
 
 // onPreempted ends this proposer's phase: an acceptor promised a higher ballot.
 func (p *Proposer) onPreempted(now Time, m *Message, out *Outbox) {

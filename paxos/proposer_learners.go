@@ -57,7 +57,11 @@ func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
 	if p.phase != leading || m.Instance < p.window.Low() || m.Instance >= p.window.Chosen() {
 		return
 	}
-	if m.Instance < p.recovery.Skipped {
+	if m.Instance < p.recovery.Covered {
+		if p.referToPeers(m, out) {
+			return
+		}
+	} else if m.Instance < p.recovery.Skipped {
 		if p.recovery.RecoverSkipped(m.Instance) {
 			p.giveUp = now + p.group.RecoveryTimeout()
 		}
@@ -82,7 +86,7 @@ func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
 	}
 	mayBeSlow := costly || p.votersAnswer(now, m.Instance, m.From)
 	awaitsRepair := mayBeSlow && now-g.since < p.cfg.Lease
-	if now < p.gapAt || awaitsRepair {
+	if now < p.gapAt || awaitsRepair || p.referToPeers(m, out) {
 		return
 	}
 	if p.prepare(now, election.Reason{Cause: CauseGap, Node: m.From}, out) {
@@ -109,7 +113,8 @@ func (p *Proposer) votersAnswer(now Time, i Instance, learner NodeID) bool {
 // noteDelivered records a learner's watermark. A leader that has not proposed that far resigns:
 // either a higher ballot has led, or its own quorum has lost values.
 func (p *Proposer) noteDelivered(now Time, m *Message, out *Outbox) {
-	if p.recovery.Furthest.Note(m) && p.phase == leading && m.Instance > p.window.Next() {
+	voted := p.votedBelow(m)
+	if p.recovery.Furthest.Note(m.From, voted) && p.phase == leading && voted > p.window.Next() {
 		p.resign(now, election.Reason{Cause: CauseForgotten, Node: m.From}, out)
 	}
 }
@@ -135,13 +140,13 @@ func (p *Proposer) trim(now Time) {
 	if !ok || low <= p.window.Low() || !p.clock.Confirmed || p.learners.Shortfall() > 0 {
 		return
 	}
-	if from := p.group.Membership.From; p.window.Low() < from && from <= low &&
-		!p.clock.Reconfirming {
+	if p.group.NeedsOld(p.window.Low()) && p.group.Membership.From <= low && !p.clock.Reconfirming {
 		p.clock.Reconfirm(now)
 		p.heartbeats.BeatNow(now)
 		p.recovery.ResetClockAcks()
 		return
 	}
+	p.cutOffs = 0
 	p.setLow(low)
 }
 

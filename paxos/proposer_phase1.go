@@ -20,6 +20,7 @@ func (p *Proposer) prepare(now Time, why election.Reason, out *Outbox) bool {
 	p.Counters.Prepares++
 	p.recovery.Witness.EndBallot(p.window.Ballot(), p.window.Next())
 	p.window.Restart(b)
+	p.group.OldRetired = false
 	p.clients.dedup.ForgetProposed()
 	p.clock.Restart()
 	p.recovery.Start(now, out)
@@ -30,6 +31,7 @@ func (p *Proposer) tickPreparing(now Time, out *Outbox) {
 	if now < p.nextScan {
 		return
 	}
+	p.retireOldVoters(now)
 	p.tryLead(now, out)
 	if p.phase != preparing {
 		return

@@ -14,12 +14,17 @@ const bytesPerNoop = 128
 
 // proposeQueued proposes queued values while the window has space. A membership change takes effect
 // a window later, so no-ops fill the spare capacity until then. A saturated link has no spare
-// capacity, so each value is also followed by no-ops in proportion to its length.
+// capacity, so each value is also followed by no-ops in proportion to its length. Where those
+// instances stay empty (M8), the no-ops alone fill the window, so that slow learners are evicted.
 func (p *Proposer) proposeQueued(now Time, out *Outbox) {
 	w := &p.window
 	p.clock.Tick(now)
 	for (!p.clients.queue.Empty() || w.Next() < p.group.Membership.From) && p.canPropose(out) {
-		if p.clients.queue.Empty() || w.Next() < p.padUntil {
+		holds := p.holdsValues()
+		if holds && w.Next() >= p.group.Membership.From {
+			return
+		}
+		if holds || p.clients.queue.Empty() || w.Next() < p.padUntil {
 			if !p.propose(now, w.Next(), nil, out) {
 				return
 			}

@@ -211,6 +211,7 @@ func (s *script) start(t *testing.T, d *datadriven.TestData) {
 			MaxValue: g.maxValue, Batch: g.batch, Heartbeat: 1e6, Retry: 10e6, LeaderTimeout: 100e6,
 			Lease: 2000e6, SlowAfter: Time(g.slowAfterMs) * 1e6,
 			DropSlow: g.dropSlow, MaxLag: g.maxLag, Seed: uint64(id), Links: &s.links,
+			Distance: Instance(g.window),
 		}, s.now)
 		first, limit := uint64(1), uint64(100)
 		d.MaybeScanArgs(t, "rounds", &first, &limit)

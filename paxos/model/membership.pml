@@ -1,7 +1,7 @@
 /*
  * Agreement of wirepaxos while the membership changes, with 2 proposers and up to 5 acceptors.
  * README.md says how to check it and what it covers. The rules named here are those of
- * ../PROTOCOL.md: M1 to M7 of "Membership", the others of "What is promised".
+ * ../PROTOCOL.md: M1 to M9 of "Membership", the others of "What is promised".
  *
  * All instances obey the same rules. So the model watches one of them, any one of the log, and has
  * proposals and votes for that one only. The others are chosen in their order, at any time, and
@@ -62,6 +62,7 @@ byte known[PROPOSERS];   /* the latest epoch that it knows; 0: it has nothing to
 byte lowOf[PROPOSERS];   /* its low watermark */
 byte promise[PROPOSERS]; /* the set of acceptors whose promise it has */
 byte led[PROPOSERS];     /* the epoch that it knew when it had enough promises; 0 not yet */
+bool retired[PROPOSERS]; /* it leads without the voters of the epoch before (M9) */
 
 /* Acceptors. */
 byte promised[ACCEPTORS]; /* the highest ballot promised */
@@ -114,22 +115,40 @@ inline count() {
 #define mayFollow (low >= from[epoch]) /* M7 */
 #endif
 #endif
-#define isNextChosen (delivered < INSTANCES && (delivered != watched || chosen > 0))
 
+/* M8: the instances between a change and its effect need no votes. Before level 9 they do. */
+#ifdef EMPTY_TAIL
+#define isEmpty (delivered < from[epoch])
+#else
+#define isEmpty false
+#endif
+
+#ifdef OLD_GONE
+/* Acceptors 0 and 1 fail for good when the first change is delivered. Epoch 2 keeps a quorum. */
+#define isGone(a) (epoch > 1 && a < 2)
+#define mayBeChosen (epoch == 1 || delivered >= from[2])
+/* Not a rule: an instance of epoch 2 is delivered all the same. */
+#define done (epoch > 1 && from[2] <= watched && delivered > watched)
+#else
+#define isGone(a) false
+#define mayBeChosen true
 /* Not a rule: a later ballot gets the value of ballot 1 chosen by the last membership. */
 #define done (from[EPOCHS] > 0 && from[EPOCHS] <= watched && value[BALLOTS] == 1 && \
 	quorum(EPOCHS, vote[BALLOTS]))
+#endif
+
+#define isNextChosen (delivered < INSTANCES && (delivered == watched -> chosen > 0 : mayBeChosen))
 
 proctype Learners() {
 end:	do
 	:: d_step {
-		isNextChosen ->
+		isNextChosen || (isEmpty && delivered < INSTANCES) ->
 		printf("instance %d is delivered\n", delivered);
 		delivered++;
 		count()
 	}
 	:: d_step {
-		isNextChosen && epoch < EPOCHS && mayFollow ->
+		isNextChosen && !isEmpty && epoch < EPOCHS && mayFollow ->
 		epoch++;
 		from[epoch] = delivered + DELAY;
 		printf("instance %d is delivered, and epoch %d holds from %d on\n",
@@ -148,7 +167,7 @@ end:	do
 
 /* ---- Proposer ---- */
 
-inline rest(p) { known[p] = 0; lowOf[p] = 0; promise[p] = 0; led[p] = 0 }
+inline rest(p) { known[p] = 0; lowOf[p] = 0; promise[p] = 0; led[p] = 0; retired[p] = 0 }
 
 inline begin(p, b) {
 	rest(p);
@@ -209,6 +228,21 @@ inline learn(p, k) {
 /* M5: a quorum of each membership that holds at or above the low watermark has promised. */
 #define isPromised(p) (quorum(known[p], promise[p]) && \
 	quorum(epochOf(lowOf[p], known[p]), promise[p]))
+
+/* M9: the new quorum is enough for a proposer whose own learner has reached its first instance. */
+#ifdef EMPTY_TAIL
+#define mayRetire(p) (delivered >= from[known[p]] && quorum(known[p], promise[p]))
+#else
+#define mayRetire(p) false
+#endif
+#ifdef RETIRED_PROPOSES
+#define askedOf(p) (retired[p] -> led[p] : epochOf(watched, led[p]))
+#define isCovered(p) true
+#else
+#define askedOf(p) epochOf(watched, led[p])
+#define isCovered(p) (!retired[p] || watched >= from[led[p]])
+#endif
+
 #ifdef KEEP_LEADING
 #define leads(p) (led[p] > 0)
 #else
@@ -219,11 +253,11 @@ inline learn(p, k) {
 #define votesAt(b, r, end) ((r) < (b) && (b) < (end) -> vote[b] : 0)
 #define votesAbove(r, end) (votesAt(1, r, end) | votesAt(2, r, end))
 #define isReported(p, r) (r < ballot[p] && (r == 0 || (vote[r] & promise[p])) && \
-	quorum(epochOf(watched, led[p]), promise[p] & ~votesAbove(r, ballot[p])))
+	quorum(askedOf(p), promise[p] & ~votesAbove(r, ballot[p])))
 #define isInWindow(p) (watched < lowOf[p] + WINDOW) /* L3 */
 
 #define onReport(r) d_step { \
-	leads(p) && isInWindow(p) && isReported(p, r) -> \
+	leads(p) && isCovered(p) && isInWindow(p) && isReported(p, r) -> \
 	value[ballot[p]] = (r == 0 -> ballot[p] : value[r]); \
 	printf("proposer %d proposes value %d at %d\n", p, value[ballot[p]], watched); \
 	rest(p) }
@@ -249,7 +283,14 @@ end:	do
 	:: d_step {
 		known[p] > 0 && led[p] != known[p] && isPromised(p) ->
 		led[p] = known[p];
+		retired[p] = false;
 		printf("proposer %d leads, and knows epoch %d\n", p, known[p])
+	}
+	:: d_step {
+		known[p] > 1 && led[p] != known[p] && !isPromised(p) && mayRetire(p) ->
+		led[p] = known[p];
+		retired[p] = true;
+		printf("proposer %d leads by the voters of epoch %d alone\n", p, known[p])
 	}
 	:: onReport(0)
 	:: onReport(1)
@@ -269,7 +310,7 @@ end:	do
 #else
 #define isAlive(a) true
 #endif
-#define mayAnswer(a, b) (hasSeat(a) && isAlive(a) && b >= promised[a])
+#define mayAnswer(a, b) (hasSeat(a) && isAlive(a) && !isGone(a) && b >= promised[a])
 
 /*
  * An acceptor that trimmed the watched instance (P5) is silent here. It does not vote there, and

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 
 	"wirepaxos/paxos"
@@ -38,6 +39,7 @@ func (n *Node) addProposer(c *Config, l *localNode, s *cluster.State) error {
 		Lease:         int64(f.Timing.Lease), Seed: c.Draw(), Confined: n.confined,
 		MissingAfter: c.MissingAfter, Links: &n.links, Pool: n.pool,
 		Memory: c.Memory, LongBatch: config.LongBatch(f, &c.Sizes),
+		Distance: paxos.Instance(cmp.Or(f.Distance, f.Window)),
 	}
 	if f.SlowLearner != cluster.SlowHold {
 		pc.MaxLag = int(f.ValueBytes / 4 * 3) // acceptors are full at seven eighths

@@ -498,7 +498,7 @@ func testPoweredOff(t *testing.T) {
 }
 
 // A follower restarts without its promises while writes saturate the leader's link. The membership
-// change needs 65,536 instances. As no-ops for two followers they take 8.4 s on a quarter of it.
+// change spans 65,536 instances, which the learners deliver without any Accept (M8).
 func testReadmission(t *testing.T) {
 	for _, size := range cases(t, 64*kib, kib) {
 		c := setup{rttNs: 5 * ms, valueSize: size,
@@ -515,9 +515,9 @@ func testReadmission(t *testing.T) {
 					return p.Members().Epoch > 1 && p.Next() >= p.Members().From
 				})
 			})
-			b.want(got.ns <= 12*s, "the change takes %v, aim 12 s", time.Duration(got.ns))
-			percent := 100 * got.perSecond(b.leader) / before.perSecond(b.leader)
-			b.want(percent >= 66, "writes keep %.0f %% of their rate, aim 66", percent)
+			b.want(got.ns <= s, "the change takes %v, aim 1 s", time.Duration(got.ns))
+			lostNs := float64(got.ns) * (1 - got.perSecond(b.leader)/before.perSecond(b.leader))
+			b.want(int64(lostNs) <= s/2, "writes lose %v, aim 0.5 s", time.Duration(lostNs))
 		})
 	}
 }

@@ -75,6 +75,15 @@ var runs = []run{
 	breaks("membership", "DISTANCE=1 EPOCHS=3", "CHANGE_UNAWAITED"),
 	breaks("membership", "DISTANCE=1", "NEVER_DONE"),
 
+	holds("membership", "BALLOTS=2 DISTANCE=2", "EMPTY_TAIL"),
+	holds("membership", "BALLOTS=2 DISTANCE=2 EPOCHS=3 INSTANCES=4", "EMPTY_TAIL ONE_LEARNER"),
+	{model: "membership", sizes: "DISTANCE=2", broken: "RETIRED_PROPOSES", also: "EMPTY_TAIL",
+		breaks: true},
+	// If the old quorum fails when a change is delivered, only M8 lets the new one choose a value.
+	holds("membership", "DISTANCE=2", "OLD_GONE NEVER_DONE"),
+	{model: "membership", sizes: "DISTANCE=2", broken: "NEVER_DONE", also: "OLD_GONE EMPTY_TAIL",
+		breaks: true},
+
 	holds("founding", "NODES=2 WIPES=3", ""),
 	holds("founding", "NODES=3 WIPES=1 CRASHES=0", ""),
 	breaks("founding", "NODES=2 WIPES=2", "PIN_IN_MEMORY"),
@@ -98,6 +107,7 @@ var runs = []run{
 var largeRuns = []run{
 	{model: "paxos", sizes: "BALLOTS=3 INSTANCES=2", also: "SORTED AT_ONCE", bitstate: true},
 	holds("membership", "BALLOTS=3 DISTANCE=2", ""),
+	holds("membership", "BALLOTS=3 DISTANCE=2", "EMPTY_TAIL"),
 	holds("membership", "BALLOTS=2 DISTANCE=2 EPOCHS=3 INSTANCES=5", ""),
 }
 

@@ -11,6 +11,10 @@ type Voters struct {
 
 	NodesBefore, NodesNow   wire.NodeSet
 	QuorumBefore, QuorumNow int
+
+	// OldRetired says that a proposer does without the voters below From in its present ballot. It
+	// proposes nothing in their instances, which its own learner has delivered (M9).
+	OldRetired bool
 }
 
 // NewVoters returns the first membership. p indexes the acceptors.
@@ -38,6 +42,17 @@ func (s *Voters) Set(m wire.Membership, p *Index) {
 		}
 	}
 	s.QuorumBefore, s.QuorumNow = wire.Quorum(s.NodesBefore.Len()), wire.Quorum(s.NodesNow.Len())
+}
+
+// NeedsOld reports whether the voters below From still count, for a proposer with a low watermark.
+func (s *Voters) NeedsOld(low wire.Instance) bool { return s.Open(low) < s.Membership.From }
+
+// Open returns the first instance whose voters still count, for a proposer with a low watermark.
+func (s *Voters) Open(low wire.Instance) wire.Instance {
+	if s.OldRetired {
+		return max(low, s.Membership.From)
+	}
+	return low
 }
 
 // Quorum returns the quorum size of an instance.

@@ -56,6 +56,15 @@ func (c *Leader) Report(now wire.Time, m *wire.Message) {
 	}
 }
 
+// Inherit merges the last timestamp of the log, as if a promise had reported it. A clock of the
+// same ballot or a later one is preferred (T7).
+func (c *Leader) Inherit(now wire.Time, log *Learner) {
+	if log.Ballot > c.ballot {
+		c.ballot = log.Ballot
+		c.reported = reading{shown: log.Now - log.began, at: now}
+	}
+}
+
 // Begin starts the clock of a new leader. Without a reported clock it starts at 0, which needs no
 // timestamp.
 func (c *Leader) Begin(now wire.Time) {

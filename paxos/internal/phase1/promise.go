@@ -230,11 +230,11 @@ func (rc *Recovery) count(joinEpochs *[wire.MaxAcceptors]wire.Epoch,
 }
 
 // quorate reports whether a predicate is true for a quorum of each membership in force at or above
-// the low watermark (M5).
+// the low watermark (M5), unless the old one is retired (M9).
 func (rc *Recovery) quorate(is func(*promise) bool) bool {
-	return rc.count(&rc.group.Current, is) >= rc.group.QuorumNow &&
-		(rc.window.Low() >= rc.group.Membership.From ||
-			rc.count(&rc.group.Before, is) >= rc.group.QuorumBefore)
+	g := rc.group
+	return rc.count(&g.Current, is) >= g.QuorumNow &&
+		(!g.NeedsOld(rc.window.Low()) || rc.count(&g.Before, is) >= g.QuorumBefore)
 }
 
 // HasQuorum reports whether the complete promises make a quorum.

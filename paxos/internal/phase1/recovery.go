@@ -30,6 +30,10 @@ type Recovery struct {
 	Skipped  wire.Instance // instances below were delivered, and are not proposed again
 	Fetches  int           // frames of requested values that have not arrived
 	Stored   ring.Reassembler
+
+	// Covered is the first instance for which the leader has the promises of a quorum. It is above
+	// the low watermark if phase 1 did without the old voters (M9).
+	Covered wire.Instance
 }
 
 // New returns a Recovery that fills w. stored reassembles the values that it fetches.
@@ -41,10 +45,16 @@ func New(g *group.View, w *window.Window, a *tracker.Acceptors, mtu int,
 // Reorder follows a change of the list of acceptors.
 func (rc *Recovery) Reorder(m *group.Move) { group.Reorder(m, &rc.promises) }
 
+// Began returns when phase 1 began.
+func (rc *Recovery) Began() wire.Time { return rc.began }
+
 // Lead ends phase 1 and begins the recovery. It defers the instances below skip.
 func (rc *Recovery) Lead(skip wire.Instance) {
 	rc.noteCuts()
-	rc.Reported = max(rc.Reported, rc.window.Low())
+	open := rc.group.Open(rc.window.Low())
+	skip = max(skip, open)
+	rc.Reported = max(rc.Reported, open)
+	rc.Covered = open
 	rc.Skipped = skip
 	rc.Next = skip
 	rc.Fetches = 0

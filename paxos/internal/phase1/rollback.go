@@ -19,11 +19,11 @@ type Furthest struct {
 }
 
 // Note records the watermark that a learner reports, and returns whether it is the highest so far.
-func (f *Furthest) Note(m *wire.Message) bool {
-	if m.Instance <= f.Instance {
+func (f *Furthest) Note(learner wire.NodeID, watermark wire.Instance) bool {
+	if watermark <= f.Instance {
 		return false
 	}
-	f.Instance, f.Learner = m.Instance, m.From
+	f.Instance, f.Learner = watermark, learner
 	return true
 }
 
@@ -31,7 +31,7 @@ func (f *Furthest) Note(m *wire.Message) bool {
 // lead: the acceptors would choose different values for delivered instances.
 func (rc *Recovery) Remembers(out *outbox.Outbox) bool {
 	f := &rc.Furthest
-	if max(rc.Reported, rc.window.Low()) >= f.asked {
+	if max(rc.Reported, rc.group.Open(rc.window.Low())) >= f.asked {
 		f.Missing = 0
 		return true
 	}
@@ -47,7 +47,7 @@ func (rc *Recovery) Remembers(out *outbox.Outbox) bool {
 // doubtful promise (E2, E5), or after a restart of all (S2). Only the former waits for an acceptor
 // that has lost its votes: going on without them is an operator's decision.
 func (rc *Recovery) AwaitsVoters(now wire.Time) bool {
-	g, low := rc.group, rc.window.Low()
+	g, low := rc.group, rc.group.Open(rc.window.Low())
 	var missing, refusing, doubtful, rolledBack wire.NodeSet
 	for k, id := range g.Acceptors {
 		r, a := &rc.promises[k], &rc.acceptors.Of[k]

@@ -54,8 +54,11 @@ func (p *Planner) Cancel() { p.wanted = wire.Change{} }
 
 // Busy reports whether a change is requested or under way.
 func (p *Planner) Busy() bool {
-	return p.wanted != (wire.Change{}) || p.at > p.window.Low() || !p.ended || p.changesRoster()
+	return p.wanted != (wire.Change{}) || p.IsProposed() || !p.ended || p.changesRoster()
 }
+
+// IsProposed reports whether this ballot has proposed a change whose instance is not trimmed yet.
+func (p *Planner) IsProposed() bool { return p.at > p.window.Low() }
 
 // Ended reports whether the last change had ended at the last call of Next.
 func (p *Planner) Ended() bool { return p.ended }
@@ -102,7 +105,7 @@ func (p *Planner) Request(now wire.Time, c wire.Change) error {
 // Next returns the change of the membership to propose, which is zero if none is needed. ok is
 // false until the last change has ended.
 func (p *Planner) Next(now wire.Time) (c wire.Change, ok bool) {
-	if !p.checkEnded(now) || p.at > p.window.Low() {
+	if !p.checkEnded(now) || p.IsProposed() {
 		return c, false
 	}
 	c = p.wanted

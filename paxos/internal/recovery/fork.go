@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // If a majority was restored from snapshots and ran, the cluster has chosen some instances twice,
@@ -198,8 +199,12 @@ func (s *branch) conflicts(i paxos.Instance, digest uint64) bool {
 // quorum accepted a different batch in one ballot. It returns that quorum, or nil.
 func (s *branch) outvoted() (at paxos.Instance, quorum []*survivor) {
 	members := s.learners[0].learner.Members()
+	hasEmptyTail := s.learners[0].learner.Level().Library >= wire.LevelEmptyTail
 	for _, r := range s.nodes {
 		for i, v := range r.accepted {
+			if hasEmptyTail && s.deliveredBefore(&members) <= i && i < members.From {
+				continue // the votes there do not count (M8)
+			}
 			hasEarlierFork := quorum != nil && i >= at
 			if i < members.Since || hasEarlierFork || !s.conflicts(i, xxhash.Sum64(v.value)) {
 				continue

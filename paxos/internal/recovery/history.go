@@ -150,6 +150,9 @@ func (s *branch) follow(h *timeline, t *logTail, limit paxos.Instance) {
 	i, _, _ := h.learner.Delivered()
 	for ; i < limit; i++ {
 		v, voted := t.votes[i]
+		if h.learner.IsNextEmpty() {
+			v, voted = vote{ballot: certain}, true
+		}
 		if v.ballot != certain && !open {
 			members := h.learner.Members()
 			voters, absent := s.votersOf(&members, i)

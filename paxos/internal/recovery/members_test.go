@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // Acceptors that are spares at first.
@@ -77,6 +78,34 @@ func TestBeginAnewCountsTheMajorityOfEachInstance(t *testing.T) {
 					e.told.String())
 			}
 		})
+	}
+}
+
+// From level 9 on the replicas ignore what is accepted between a change and its taking effect. So
+// those votes are no part of the new cluster's log, and no sign of a fork.
+func TestBeginAnewIgnoresVotesAfterAChange(t *testing.T) {
+	upgrade := paxos.Record{Kind: paxos.RecordAccept, Instance: 20,
+		Data: make([]byte, wire.LevelBatchSize)}
+	wire.PutLevelBatch(upgrade.Data, paxos.Level{Library: wire.LevelEmptyTail})
+	for _, emptyBelow := range []paxos.Instance{22, 30} {
+		e := newEndedWithSpares(t)
+		journal := append(records(0, 20, 0), upgrade, replaces(21, 2, acceptor2, spare10))
+		for i := paxos.Instance(22); i < emptyBelow; i++ {
+			journal = append(journal, paxos.Record{Kind: paxos.RecordAccept, Instance: i})
+		}
+		e.leaves(learner5, cluster.Learner, 0, journal...)
+		votes := records(20, 28, ballot4)
+		for i := range votes {
+			votes[i].Instance += 2
+		}
+		e.leaves(acceptor1, cluster.Acceptor, 22, votes...)
+		e.leaves(acceptor2, cluster.Acceptor, 22, votes...)
+		if err := e.recover(); err != nil {
+			t.Fatal(err)
+		}
+		if at := e.now()[uint16(learner5)]; !strings.HasPrefix(at, "19 values below 30,") {
+			t.Errorf("a journal that ends at %d gives %s", emptyBelow, at)
+		}
 	}
 }
 

@@ -117,7 +117,7 @@ func (a *Acceptors) lostQuorum() int {
 	if lost := a.lostOf(&g.Current); g.NodesNow.Len()-lost < g.QuorumNow {
 		return lost
 	}
-	if a.window.Low() >= g.Membership.From {
+	if !g.NeedsOld(a.window.Low()) {
 		return 0
 	}
 	if lost := a.lostOf(&g.Before); g.NodesBefore.Len()-lost < g.QuorumBefore {

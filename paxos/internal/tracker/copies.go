@@ -55,6 +55,9 @@ func (c *Copies) holders() wire.NodeSet {
 // replicas returns the nodes that keep the state, and can regain it after a loss.
 func (c *Copies) replicas() wire.NodeSet { return c.holders() &^ c.noSnapshot }
 
+// TakesSnapshots reports whether a learner can install a snapshot.
+func (c *Copies) TakesSnapshots(id wire.NodeID) bool { return !c.noSnapshot.Has(id) }
+
 // surplus returns how many of the learners in have could go before trimming stops under a set of
 // voters. It is negative if there are too few.
 func (c *Copies) surplus(voters, have wire.NodeSet) int {
@@ -70,10 +73,10 @@ func (c *Copies) surplus(voters, have wire.NodeSet) int {
 func (c *Copies) minDisks() int { return min(2, wire.CopiesAmong(c.all.Len(), c.group.Durable)) }
 
 // Missing returns how many learners are needed to trim, in addition to have. During a membership
-// change both the old and the new voters need their copies.
+// change both the old and the new voters need their copies, unless the old ones are retired.
 func (c *Copies) Missing(have wire.NodeSet) int {
 	have &^= c.Excused
-	before := c.group.Nodes(c.window.Low())
+	before := c.group.Nodes(c.group.Open(c.window.Low()))
 	return max(0, -c.surplus(before, have), -c.surplus(c.group.NodesNow, have))
 }
 

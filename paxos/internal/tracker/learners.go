@@ -161,16 +161,20 @@ func (t *Learners) heldBack(now wire.Time, out *outbox.Outbox) {
 // still gets Accepts may only be descheduled, and gets a short grace period.
 func (t *Learners) watchLag(now wire.Time, lagging wire.NodeSet, out *outbox.Outbox) {
 	slowest, minimum := t.Leases.slowest()
-	s := t.window.Slot(max(minimum, t.window.Low()))
-	if slowest == 0 || s == nil || s.Instance() >= t.window.Chosen() ||
-		t.Copies.noSnapshot.Has(slowest) {
+	at := max(minimum, t.window.Low())
+	s := t.window.Slot(at)
+	isRetired := at < t.group.Open(at) // this ballot may have proposed nothing there
+	if slowest == 0 || (s == nil && !isRetired) || t.Copies.noSnapshot.Has(slowest) {
+		return
+	}
+	if at >= t.window.Chosen() {
 		return
 	}
 	grace := t.policy.SlowAfter/4 + t.group.Link(slowest).Timeout()
-	if !lagging.Has(slowest) && now-s.Sent() < grace {
+	if !lagging.Has(slowest) && s != nil && now-s.Sent() < grace {
 		return
 	}
-	ahead := t.Leases.counting(s.Instance() + (t.window.Next()-s.Instance())/2 + 1)
+	ahead := t.Leases.counting(at + (t.window.Next()-at)/2 + 1)
 	if 2*ahead.Len() >= t.Copies.all.Len() && t.Copies.Missing(ahead) == 0 {
 		t.evict(now, slowest, out)
 	}
@@ -251,6 +255,20 @@ func (t *Learners) dispensable(id wire.NodeID) bool {
 // Shortfall returns how many more learners the leader needs before it can trim.
 func (t *Learners) Shortfall() int {
 	return t.Copies.Missing(t.Leases.counting(0))
+}
+
+// CutOffFor returns how long the leader has been stalled for lack of copies that another leader may
+// have: the learners that it does not hear would make enough without its own. Otherwise it is 0.
+func (t *Learners) CutOffFor(now wire.Time) wire.Time {
+	if t.Slow.since == 0 || t.Shortfall() == 0 {
+		return 0
+	}
+	unheard := t.Copies.all &^ wire.SetOfAll(t.Leases.Live())
+	others := (t.Leases.counting(0) | unheard) &^ wire.SetOf(t.group.ID)
+	if t.Copies.Missing(others) > 0 {
+		return 0
+	}
+	return now - t.Slow.since
 }
 
 // trimmable returns the highest watermark that enough learners have reached for it to be trimmed.

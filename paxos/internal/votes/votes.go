@@ -177,11 +177,12 @@ func (w *Window) Value() []byte {
 	return w.values.Get(s.at, s.length)
 }
 
-// Advance moves past the next instance, which was Ready and is delivered.
+// Advance moves past the next instance, which is delivered.
 func (w *Window) Advance() {
 	s := &w.slots[w.next&w.mask]
 	s.chosen, s.ballot = 0, 0
 	w.next++
+	w.high = max(w.high, w.next)
 }
 
 // SkipTo moves past instances that a checkpoint, the journal or another learner has supplied.

@@ -43,6 +43,10 @@ const LevelPartsExpire = 8
 // a restored, damaged or moved disk.
 const LevelBadDisks = 9
 
+// LevelEmptyTail is the library level from which the instances between a membership change and its
+// taking effect are empty, whatever was accepted in them.
+const LevelEmptyTail = 9
+
 // AnyLevel, as a component of a Level, means that every feature level is supported. It is for a
 // learner that has no application or only forwards values.
 const AnyLevel uint32 = 1<<32 - 1

@@ -27,6 +27,7 @@ type ledger struct {
 	memberships []membership   // in the order of their effect (members.go)
 	read        paxos.Instance // changes below are in memberships
 	distance    paxos.Instance
+	level       uint32 // of the library, in the instance read
 	now         func() int64
 	changedAt   int64     // when the last change was chosen
 	last        acceptKey // recorded last
@@ -79,6 +80,9 @@ func (l *ledger) find(b paxos.Ballot, i paxos.Instance) *proposal {
 
 // chosen returns the batch that is chosen in an instance.
 func (l *ledger) chosen(i paxos.Instance) (batch []byte, ok bool) {
+	if l.isEmpty(i) {
+		return nil, true
+	}
 	if i >= paxos.Instance(len(l.instances)) || l.instances[i].chosen == 0 {
 		return nil, false
 	}
@@ -89,6 +93,9 @@ func (l *ledger) chosen(i paxos.Instance) (batch []byte, ok bool) {
 // isShown reports whether running acceptors alone form a quorum of votes for one ballot in an
 // instance.
 func (l *ledger) isShown(i paxos.Instance, runs func(paxos.NodeID) bool) bool {
+	if l.isEmpty(i) {
+		return true
+	}
 	for _, p := range l.instances[i].proposals {
 		votes := 0
 		for node, k := range l.acceptors {

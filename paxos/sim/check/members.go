@@ -15,6 +15,8 @@ type membership struct {
 	names      [paxos.MaxNodes]uint64      // identity of each member
 	size       int
 	since      int64 // when it was chosen
+
+	emptyFrom paxos.Instance // the instances from here up to from are empty (M8)
 }
 
 func (m *membership) quorum() int { return m.size/2 + 1 }
@@ -65,8 +67,25 @@ func (l *ledger) readChanges() {
 		}
 		if data, ok := changeIn(batch); ok {
 			l.change(data)
+		} else if level, ok := riseIn(batch); ok {
+			l.level = max(l.level, level.Library)
+		}
+		if last := l.latest(); l.level >= emptyTailLevel {
+			last.emptyFrom = min(last.emptyFrom, l.read+1)
 		}
 	}
+}
+
+const emptyTailLevel = 9
+
+// isEmpty reports whether the chosen prefix of the log leaves an instance empty (M8).
+func (l *ledger) isEmpty(i paxos.Instance) bool {
+	for k := len(l.memberships) - 1; k > 0 && i < l.memberships[k].from; k-- {
+		if l.memberships[k].emptyFrom <= i {
+			return true
+		}
+	}
+	return false
 }
 
 // change applies the membership change chosen in instance l.read. The change is ignored unless it
@@ -79,6 +98,7 @@ func (l *ledger) change(data []byte) {
 	if next.epoch != last.epoch+1 || l.read < last.from {
 		return
 	}
+	next.emptyFrom = next.from
 	out, in := le.Uint16(data[4:]), le.Uint16(data[6:])
 	if out != 0 {
 		next.joinEpochs[out] = 0

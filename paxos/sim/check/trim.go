@@ -12,7 +12,7 @@ import (
 //	      learners with the application. Progress reported with FlagAway does not count as a copy.
 //	      Durable replicas are left to Survives
 //	kept  a leader trims only after its heartbeats were answered by a quorum of the membership in
-//	      force at the low watermark (T4)
+//	      force at the low watermark (T4), or at the first instance that is not chosen (M9)
 //
 // A learner stops counting when its lease ends, when it is dropped for being slow, or when it
 // leaves. Its Hi messages say how far it has delivered.
@@ -68,7 +68,8 @@ func (c *trim) onSent(a *Actor, m *paxos.Message) {
 	case m.Low <= c.low:
 	case a.Role == cluster.Proposer &&
 		(m.Kind == paxos.KindAccept || m.Kind == paxos.KindHeartbeat):
-		if n := c.answered(a, c.ledger.members(c.low)); n < c.ledger.members(c.low).quorum() {
+		old, open := c.ledger.members(c.low), c.ledger.members(max(c.low, c.ledger.read))
+		if n := c.answered(a, old); n < old.quorum() && c.answered(a, open) < open.quorum() {
 			c.suite.Fail("kept", "%v trims below %d, but only %d acceptors have answered it",
 				a, m.Low, n)
 		}
