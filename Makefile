@@ -4,6 +4,7 @@ GO       ?= go
 FUZZTIME ?= 20000x
 MEASURED ?= out/measured
 SEEDS    ?= 2000
+FIRST    ?= 1
 SOAK     ?= 10m
 PREFIX   ?= /usr/local
 IMAGE    ?= localhost/wirepaxos:devel
@@ -116,9 +117,9 @@ newest-go: ## check that the newest release of Go leaves pinned loops alone (fet
 		$(SHARED) GOTOOLCHAIN=$$version $(GO) test -count=1 -tags system ./internal/timeslice
 
 .PHONY: sim
-sim: $(BINARY) ## simulate SEEDS (2000) clusters under every kind of fault and check each
-	$(BINARY) sim --profile chaos --seeds $(SEEDS)
-	$(BINARY) sim --profile ordinary --seeds $(SEEDS)
+sim: $(BINARY) ## simulate SEEDS (2000) clusters from seed FIRST (1) on, under every kind of fault
+	$(BINARY) sim --profile chaos --seed $(FIRST) --seeds $(SEEDS) --keep-going
+	$(BINARY) sim --profile ordinary --seed $(FIRST) --seeds $(SEEDS) --keep-going
 
 # The go command fuzzes one target at a time. The default is a count, because Go 1.26 can report the
 # end of a time as the failure "context deadline exceeded".

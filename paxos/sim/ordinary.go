@@ -64,6 +64,9 @@ type place struct {
 	process   *guarantee.Process   // nil: none runs
 	isWanted  bool                 // its supervisor restarts a process that ends by itself
 
+	epoch  paxos.Epoch        // of the last membership that the model was told for it
+	doomed *guarantee.Process // it is killed when it delivers a change
+
 	isFenced  bool
 	accusedAt int64 // since when a status has advised to stop it; 0: none does
 }
@@ -331,12 +334,24 @@ func (o *ordinary) onStep(v *place, s *node.Stepped) {
 		}
 		return
 	}
+	if s.Role == cluster.Learner { // a process may end at once, so a tick is too late
+		if roleOf[*paxos.Learner](v.machine, v.replicaID()).Members().Epoch != v.epoch {
+			o.noteMembers(v)
+			o.onChangeDelivered(v)
+		}
+	}
 	for i := range s.In {
-		if m := &s.In[i]; isVote(*m) {
-			for _, from := range o.places {
-				if from.up() && from.node.Incarnation() == m.FromIncarnation {
-					o.model.Heard(v.process, from.process)
-				}
+		m := &s.In[i]
+		if !isVote(*m) {
+			continue
+		}
+		isOwnBallot := int(m.Ballot.Proposer()) == v.member
+		if s.Role == cluster.Proposer && m.Kind == paxos.KindAccepted && isOwnBallot {
+			o.model.Led(v.process, uint64(m.Ballot))
+		}
+		for _, from := range o.places {
+			if from.up() && from.node.Incarnation() == m.FromIncarnation {
+				o.model.Heard(v.process, from.process)
 			}
 		}
 	}
@@ -346,7 +361,7 @@ func (o *ordinary) noteJoinEpoch(v *place) {
 	o.model.SetJoinEpoch(v.process, int(roleOf[*paxos.Acceptor](v.machine, v.replicaID()).Seat()))
 }
 
-// advanceModel tells the model the state of the disks and the membership that the log has chosen.
+// advanceModel tells the model the state of the disks and the memberships that were delivered.
 func (o *ordinary) advanceModel() {
 	for _, v := range o.places {
 		if v.process != nil {
@@ -356,11 +371,7 @@ func (o *ordinary) advanceModel() {
 			continue
 		}
 		o.noteJoinEpoch(v)
-		if !v.astray {
-			p := roleOf[*paxos.Proposer](v.machine, v.replicaID())
-			o.noteMembers(roleOf[*paxos.Learner](v.machine, v.replicaID()).Members(), false)
-			o.noteMembers(p.Members(), v.leads() && !p.Changing())
-		}
+		o.noteMembers(v)
 	}
 	o.model.Advance(o.w.now)
 	for _, v := range o.places {
@@ -371,16 +382,18 @@ func (o *ordinary) advanceModel() {
 	o.w.isOutside = o.model.Left != ""
 }
 
-func (o *ordinary) noteMembers(m paxos.Membership, hasEnded bool) {
+func (o *ordinary) noteMembers(at *place) {
+	m := roleOf[*paxos.Learner](at.machine, at.replicaID()).Members()
 	var voters, former []guarantee.Voter
 	for _, v := range m.Voters() {
 		voter := guarantee.Voter{Member: int(v.Node), JoinEpoch: int(v.Seat)}
 		if v.Now {
 			voters = append(voters, voter)
 		}
-		if v.Before && !hasEnded {
+		if v.Before {
 			former = append(former, voter)
 		}
 	}
-	o.model.SetMembers(int(m.Epoch), voters, former)
+	at.epoch = m.Epoch
+	o.model.Delivered(at.process, int(m.Epoch), voters, former)
 }

@@ -37,7 +37,8 @@ var copyEvents = []event{(*composer).backupElsewhere, (*composer).backupInTest,
 var otherEvents = []event{(*composer).restart, (*composer).pause, (*composer).wipe,
 	(*composer).restore, fault(fillDisk, repairDisk), fault(hangDisk, repairDisk),
 	fault(limitFiles, repairDisk), fault(isolate, repairLinks), fault(lengthenLinks, repairLinks),
-	(*composer).cutLink, (*composer).changeMembers, (*composer).handOver, (*composer).changeLoad}
+	(*composer).cutLink, (*composer).changeMembers, (*composer).handOver, (*composer).changeLoad,
+	(*composer).failAtChange}
 
 // playOrdinary is the whole run.
 func (o *ordinary) playOrdinary(seed uint64) {

@@ -15,15 +15,19 @@ import (
 //   - "answered": each answer shows every write that was answered before its call began, and all
 //     answers show one history (history.checkAnswer).
 //   - "serves": after a quiet period, a connected majority of valid voters serves without a person.
+//     Every voter that reaches the leader and a majority answers.
 //   - "fenced": no process with a member's only valid directory is fenced.
 //   - "advice": no status advises stopping or emptying such a process.
 //   - "copy": a directory with old votes that has run beside the valid one never takes its place.
-//     While both run, the verdict of the valid one is not "well".
+//     While both run, the verdict of the valid one is not "well". Beside a process without votes,
+//     the verdict of neither is.
 
 const (
 	insidePromise  = "histories inside the promise"
 	outsidePromise = "histories outside the promise: "
+	quietPeriods   = "quiet periods"
 	servicesOwed   = "quiet periods with a majority"
+	allAnswersOwed = "quiet periods in which every replica must answer"
 
 	// adviceNs is how long a status may go on with advice that was right a moment ago.
 	adviceNs = 7 * s
@@ -51,14 +55,20 @@ func (o *ordinary) checkService() {
 		w.pass(o.model.NoticeNs)
 	}
 	since := w.now
+	if !w.over() && !w.quiet {
+		w.features[quietPeriods]++
+	}
 	for !w.over() && !w.quiet {
-		majority, each := o.model.Owed()
-		if !majority {
+		owed := o.model.Owed()
+		if !owed.Majority {
 			return
 		}
-		missing := o.unserved(since, each)
+		missing := o.unserved(since, owed.Each)
 		if missing == "" {
 			w.features[servicesOwed]++
+			if owed.IsAll {
+				w.features[allAnswersOwed]++
+			}
 			return
 		}
 		if w.now-since > owedNs {
@@ -133,12 +143,7 @@ func (o *ordinary) checkStatus() {
 	all := strings.Join(said, "\n")
 	for i, v := range running {
 		isNeeded := o.hasOnlyValidDirectory(v)
-		hasCopy := slices.ContainsFunc(running,
-			func(other *place) bool { return other.member == v.member && other.process.IsSeen })
-		if isNeeded && hasCopy && v.verdict() == control.Well {
-			o.w.suite.Fail("copy", "%v says that all is well beside a copy%s", v,
-				o.describeStatus())
-		}
+		o.checkWarning(v, running)
 		wasFenced := v.isFenced
 		v.isFenced = strings.Contains(said[i], "since it is a copy")
 		if v.isFenced && !wasFenced && isNeeded {
@@ -157,6 +162,20 @@ func (o *ordinary) checkStatus() {
 			o.w.suite.Fail("advice", "%v has the member's only valid directory, and a status "+
 				"advises to stop it%s", v, o.describeStatus())
 		}
+	}
+}
+
+// checkWarning fails if a process says that all is well, although it has run for long enough beside
+// another one of its member.
+func (o *ordinary) checkWarning(v *place, running []*place) {
+	hasRival := slices.ContainsFunc(running, func(other *place) bool {
+		isSeen := other.process.IsSeen || other.process.IsSeenWithoutVotes
+		return other.member == v.member && isSeen
+	})
+	mustWarn := o.hasOnlyValidDirectory(v) || v.process.IsSeenWithoutVotes
+	if hasRival && mustWarn && v.verdict() == control.Well {
+		o.w.suite.Fail("copy", "%v says that all is well beside a second process%s", v,
+			o.describeStatus())
 	}
 }
 

@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// runAndShrink is Run, and shrinks a history of small steps that fails.
+// runAndShrink is runGuarded, and shrinks a history of small steps that fails.
 func runAndShrink(cfg Config) Result {
-	r := Run(cfg)
+	r := runGuarded(cfg)
 	if r.Violation == nil || len(r.steps) == 0 {
 		return r
 	}
 	cfg.Trace = nil
 	return shrink(r, func(steps []step) Result {
 		cfg.steps = &steps
-		return Run(cfg)
+		return runGuarded(cfg)
 	})
 }
 

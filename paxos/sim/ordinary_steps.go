@@ -127,6 +127,8 @@ func (o *ordinary) changeProcess(st step) bool {
 		o.end(v, v.stop)
 	case (st.verb == killProcess || st.verb == stopProcess) && (runs || v.isWanted):
 		o.end(v, v.kill)
+	case st.verb == killAtChange && runs:
+		v.doomed = v.process
 	case st.verb == pauseProcess && runs && !v.process.Paused:
 		v.process.Paused, v.pausedUntil = true, never/2
 	case st.verb == resumeProcess && runs && v.process.Paused:

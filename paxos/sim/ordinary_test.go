@@ -69,6 +69,31 @@ var shrunkHistories = []struct {
 		{verb: moveDisk, at: 1, to: 3},
 		{verb: startProcess, at: 3},
 		{afterMs: 10000, verb: keepQuiet}}},
+	{"a leader that dies as it admits a node", 368, []step{
+		{verb: handOver, member: 1},
+		{afterMs: 1000, verb: killProcess, at: 2},
+		{verb: killAtChange, at: 0},
+		{verb: startEmpty, at: 2, member: 3},
+		{afterMs: 5000, verb: keepQuiet}}},
+	{"a leader that reaches enough votes, but too few copies", 658, []step{
+		{verb: handOver, member: 1},
+		{verb: limitFiles, at: 2},
+		{verb: burstLoad},
+		{afterMs: 20000, verb: cutBothWays, at: 0, to: 3},
+		{verb: cutBothWays, at: 0, to: 4},
+		{afterMs: 10000, verb: keepQuiet}}},
+	{"two copies of one node", 368, []step{
+		{verb: startBackup, at: 3, member: 2},
+		{verb: startBackup, at: 4, member: 2},
+		{afterMs: 20000, verb: keepQuiet}}},
+	{"a copy that does not know the member that hears its original", 658, []step{
+		{verb: replaceMember, at: 5, member: 5},
+		{afterMs: 5000, verb: killProcess, at: 4},
+		{verb: cutBothWays, at: 6, to: 0},
+		{verb: cutBothWays, at: 6, to: 2},
+		{verb: cutBothWays, at: 6, to: 3},
+		{verb: startBackup, at: 6, member: 2},
+		{afterMs: 10000, verb: keepQuiet}}},
 }
 
 func TestShrunkHistories(t *testing.T) {
@@ -133,7 +158,8 @@ func TestLongOrdinaryStepsHappen(t *testing.T) {
 	lacks := []verb{startProcess, stopProcess, killProcess, pauseProcess, resumeProcess, takeBackup,
 		startBackup, startEmpty, moveName, moveDisk, fillDisk, hangDisk, limitFiles, repairDisk,
 		cutOneWay, cutBothWays, isolate, lengthenLinks, repairLinks, closeFirewall, openFirewall,
-		addMember, replaceMember, handOver, stopLoad, resumeLoad, burstLoad, keepQuiet}
+		addMember, replaceMember, handOver, stopLoad, resumeLoad, burstLoad, keepQuiet,
+		killAtChange}
 	report := newReport(p.Name, 1)
 	for seed := range 5 * seedCounts[p.Name] {
 		r := outcome(p, 1+seed)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"wirepaxos/internal/sys"
+	"wirepaxos/paxos/sim/check"
 )
 
 // Seeds runs many seeds of a profile.
@@ -78,6 +80,20 @@ func (s *Seeds) Run(ctx context.Context) *Report {
 	}
 }
 
+// runGuarded is Run, and turns a panic of the product or the simulator into a failure of the seed.
+func runGuarded(cfg Config) (r Result) {
+	defer func() {
+		cause := recover()
+		if cause == nil {
+			return
+		}
+		text := fmt.Sprintf("%v\n%s", cause, debug.Stack())
+		r = Result{Seed: cfg.Seed, Profile: cfg.Profile.Name,
+			Violation: &check.Violation{Rule: "panic", Text: text}}
+	}()
+	return Run(cfg)
+}
+
 // Report sums up the results of all seeds.
 type Report struct {
 	Profile        string   `json:"profile"`
@@ -101,11 +117,12 @@ type Report struct {
 
 	virtualNs        int64
 	faults, features Tally
+	uses             Tally // of each feature, in all seeds
 }
 
 func newReport(profile string, seed uint64) *Report {
 	return &Report{Profile: profile, Seed: seed, Failed: []Result{}, Slowest: []Result{},
-		faults: Tally{}, features: Tally{}}
+		faults: Tally{}, features: Tally{}, uses: Tally{}}
 }
 
 // maxSlowest is the number of slowest seeds in the report.
@@ -123,6 +140,7 @@ func (r *Report) add(run *Result) {
 	}
 	for _, f := range run.Features {
 		r.features[f.Name]++
+		r.uses[f.Name] += f.N
 	}
 	r.Last = run
 	if run.Violation != nil {
@@ -194,6 +212,9 @@ func (r *Report) printPromise(w io.Writer) {
 	if isJudged {
 		fmt.Fprintf(w, "promise: %d of %d histories stayed inside it (%d %%); the others "+
 			"were judged until they left it\n", inside.N, r.Seeds, 100*inside.N/r.Seeds)
+		fmt.Fprintf(w, "service: %d quiet periods; a replica had to answer in %d, and every "+
+			"replica in %d\n", r.uses[quietPeriods],
+			r.uses[servicesOwed], r.uses[allAnswersOwed])
 	}
 }
 

@@ -26,6 +26,21 @@ func TestReportOfFailures(t *testing.T) {
 	}
 }
 
+// A panic fails its seed, and the other seeds still run.
+func TestPanicNamesItsSeed(t *testing.T) {
+	var b strings.Builder
+	seeds := Seeds{Profile: ordinaryProfile(t), First: 7, N: 2, KeepGoing: true, Failures: &b,
+		Trace: panicking{}}
+	r := seeds.Run(t.Context())
+	if len(r.Failed) != 2 || !strings.Contains(b.String(), "seed 8 FAILED: panic: broken") {
+		t.Errorf("%d seeds fail: %s", len(r.Failed), b.String())
+	}
+}
+
+type panicking struct{}
+
+func (panicking) Write([]byte) (int, error) { panic("broken") }
+
 // The order of the slowest seeds does not depend on which ended first.
 func TestReportRanksSlowest(t *testing.T) {
 	r := newReport("chaos", 1)

@@ -207,6 +207,9 @@ func (v *server) lookUpNames() {
 		v.node.LookUpNames(v.clock.local(v.w.now), v.resolve)
 		return
 	}
+	if v.founding == nil { // its start has failed
+		return
+	}
 	for i, e := range v.waitsOn.far {
 		v.waitsOn.SetPeerAddr(dataplane.Peer(i), v.addressOf(e))
 	}

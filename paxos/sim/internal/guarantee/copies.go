@@ -9,10 +9,16 @@ func (m *Model) Advance(now int64) {
 	m.settle()
 	m.markCopies()
 	for _, p := range m.processes {
-		if p.besideAt == 0 || !m.isBesideOriginal(p) {
-			p.besideAt = now
+		isBeside := m.isBesideOriginal(p)
+		if isBeside && p.wasBeside {
+			p.besideNs += (now - m.now) / m.countRivals(p.Member)
+		} else {
+			p.besideNs = 0
 		}
-		p.IsSeen = now-p.besideAt >= m.NoticeNs
+		p.wasBeside = isBeside
+		isSeen := p.besideNs >= m.NoticeNs
+		p.IsSeen = isSeen && !p.needsPerson()
+		p.IsSeenWithoutVotes = isSeen && p.needsPerson()
 		if p.IsSeen {
 			p.Directory.Noticed = true
 		}
@@ -24,6 +30,7 @@ func (m *Model) Advance(now int64) {
 			m.Left = m.judgeStale(p)
 		}
 	}
+	m.now = now
 }
 
 // markCopies finds equal directories that run at once, and copies of a majority.
@@ -48,24 +55,36 @@ func (m *Model) markCopies() {
 	}
 }
 
-// isBesideOriginal reports whether a voter hears both a process with old votes and the process
+// countRivals returns how many processes of a member run beside the first, and at least 1. A peer
+// examines one at a time.
+func (m *Model) countRivals(member int) (n int64) {
+	for _, p := range m.processes {
+		if p.Member == member {
+			n++
+		}
+	}
+	return max(1, n-1)
+}
+
+// isBesideOriginal reports whether a voter hears both a second process of a member and the process
 // with the valid directory, while the first can write and the disk of the second does not hang.
 func (m *Model) isBesideOriginal(p *Process) bool {
 	o := m.original(p.Member)
-	if o == nil || o == p || o.Hangs || p.Impaired {
+	if o == nil || o == p || o.Hangs || p.isApart() {
 		return false
 	}
-	if p.Directory == nil || !p.hadVote || p.isApart() {
-		return false
-	}
-	isThird := func(q *Process) bool { return q.Member == p.Member && q != p && q != o }
-	if slices.ContainsFunc(m.processes, isThird) { // no time is promised for several copies
+	if p.Impaired && !p.needsPerson() {
 		return false
 	}
 	return slices.ContainsFunc(m.processes, func(q *Process) bool {
-		isWitness := m.IsValid(q.Directory) && !q.Hidden
+		isWitness := m.IsValid(q.Directory) && !q.Hidden && p.lists(q.Member)
 		return isWitness && areTogether(q, o) && m.linked(p, q) && m.finds(p, q)
 	})
+}
+
+// lists reports whether a process knows of a member. It sends nothing to one that joined later.
+func (p *Process) lists(member int) bool {
+	return slices.ContainsFunc(p.voters, func(v Voter) bool { return v.Member == member })
 }
 
 // judgeStale says why a process that lacks votes takes the history outside the promise, or "". It
@@ -90,31 +109,17 @@ func (m *Model) judgeStale(p *Process) string {
 	return UnseenRestore
 }
 
-// judgeApart is judgeStale for one of the copies of a majority. Those are harmless while no other
-// process reaches them, or while all voters run and stay with each other.
+// judgeApart is judgeStale for one of the copies of a majority. It is harmless while all that could
+// hear it stay with its original.
 func (m *Model) judgeApart(p *Process) string {
-	isReached := false
+	o := m.original(p.Member)
 	for _, q := range m.processes {
-		if q.isApart() || q.isNoticed() || !m.linked(p, q) {
+		if q.isApart() || q.isNoticed() || !m.mayHear(q, p) {
 			continue
 		}
-		if q.knows[p.Machine] && !m.IsValid(q.Directory) { // it may join their cluster
+		mayJoinCopies := q.knows[p.Machine] && !m.IsValid(q.Directory)
+		if mayJoinCopies || !areTogether(q, o) {
 			return CopiedMajority
-		}
-		isReached = true
-	}
-	if !isReached {
-		return ""
-	}
-	if m.original(p.Member) == nil { // it may have been removed
-		return CopiedMajority
-	}
-	for _, v := range m.voters {
-		for _, w := range m.voters {
-			a, b := m.original(v.Member), m.original(w.Member)
-			if v != w && !areTogether(a, b) {
-				return CopiedMajority
-			}
 		}
 	}
 	return ""

@@ -1,12 +1,13 @@
 // Package guarantee says what docs/guarantees.md promises at a moment of a simulated history.
 //
 // The simulator tells a Model what its steps did: which processes run, with which directories, and
-// who reaches whom. It also tells it each vote and each membership, so that the model knows which
-// directory holds a member's newest votes. Advance then decides whether the history is still inside
-// the promise, and Owed lists the processes that must serve.
+// who reaches whom. It also tells it each vote and each delivered membership, so that the model
+// knows which directory holds a member's newest votes, and who leads. Advance then decides whether
+// the history is still inside the promise, and Owed lists the processes that must serve.
 //
 // The model imports nothing of the product. It never learns which process a peer listens to, or
-// which one is fenced. Where the steps leave that open, it promises nothing.
+// which one is fenced. Where the steps leave that open, it promises nothing. Each such exemption
+// is a row of the page, and no wider than that row.
 package guarantee
 
 import "slices"
@@ -50,12 +51,18 @@ type Process struct {
 	// enough. Advance sets it.
 	IsSeen bool
 
-	hadVote  bool
-	isNew    bool              // Advance has not seen it yet
-	heard    map[int]int       // by member: the number of the last vote that it has received
-	settled  map[*Process]bool // peers that it has found before any other process of their member
-	knows    map[int]bool      // machines to which a name has led it
-	besideAt int64             // since when it has run beside the valid directory
+	// IsSeenWithoutVotes says the same of one that was started empty, or has lost its disk.
+	IsSeenWithoutVotes bool
+
+	hadVote   bool
+	epoch     int               // of the last membership that it has delivered
+	voters    []Voter           // of that one
+	isNew     bool              // Advance has not seen it yet
+	heard     map[int]int       // by member: the number of the last vote that it has received
+	settled   map[*Process]bool // peers that it has found before any other process of their member
+	knows     map[int]bool      // machines to which a name has led it
+	wasBeside bool              // it ran beside the valid directory at the last Advance
+	besideNs  int64             // for how long, divided among the second processes of its member
 }
 
 // Model is the state of one history.
@@ -68,12 +75,15 @@ type Model struct {
 	Left string
 
 	processes []*Process // in the order of their starts
+	now       int64      // of the last Advance
 	votes     int
 	newest    map[Voter]int // the number of each voter's last vote
 	epoch     int
 	voters    []Voter
-	former    []Voter // of the previous membership, until the change has ended
-	minQuorum int     // of all memberships so far
+	former    []Voter  // of the previous membership
+	minQuorum int      // of all memberships so far
+	leader    *Process // it has got a vote for the highest ballot so far, and may have ended
+	ballot    uint64
 }
 
 // The ways to leave the promise. Each is a row of "Faults that it does not survive".
@@ -126,18 +136,23 @@ func (m *Model) Heard(p, from *Process) {
 	}
 }
 
-// SetMembers records a membership, unless a later one is known. former is nil once the change to
-// it has ended.
-func (m *Model) SetMembers(epoch int, voters, former []Voter) {
-	switch {
-	case epoch > m.epoch:
-		m.epoch = epoch
-		m.voters, m.former = voters, former
-		if m.minQuorum == 0 || quorum(voters) < m.minQuorum {
-			m.minQuorum = quorum(voters)
-		}
-	case epoch == m.epoch && former == nil:
-		m.former = nil
+// Led records that an acceptor has voted for a proposal of a process.
+func (m *Model) Led(p *Process, ballot uint64) {
+	if ballot >= m.ballot && !p.isApart() {
+		m.leader, m.ballot = p, ballot
+	}
+}
+
+// Delivered records the last membership that a process has delivered, and the one before it.
+func (m *Model) Delivered(p *Process, epoch int, voters, former []Voter) {
+	p.epoch, p.voters = epoch, voters
+	if epoch <= m.epoch || p.isApart() {
+		return
+	}
+	m.epoch = epoch
+	m.voters, m.former = voters, former
+	if m.minQuorum == 0 || quorum(voters) < m.minQuorum {
+		m.minQuorum = quorum(voters)
 	}
 }
 

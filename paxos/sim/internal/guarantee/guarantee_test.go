@@ -8,16 +8,22 @@ import (
 
 const noticeNs = 10
 
+var founders = []Voter{{1, 1}, {2, 1}, {3, 1}}
+
 // site is three members on the machines 1 to 3, of which 1 leads. It implements Network.
 type site struct {
 	Model
 	now   int64
 	names [4]int // by member
 	cut   map[int]bool
+	apart [2]int // the ends of a cut link
 	p     [4]*Process
 }
 
-func (s *site) Linked(a, b int) bool         { return !s.cut[a] && !s.cut[b] }
+func (s *site) Linked(a, b int) bool {
+	return !s.cut[a] && !s.cut[b] && s.apart != [2]int{min(a, b), max(a, b)}
+}
+
 func (s *site) Finds(_, member, to int) bool { return s.names[member] == to }
 func (s *site) Named(int) []int              { return s.names[1:] }
 func (s *site) backup(member int) *Directory { return new(*s.p[member].Directory) }
@@ -25,7 +31,6 @@ func (s *site) backup(member int) *Directory { return new(*s.p[member].Directory
 func newSite() *site {
 	s := &site{names: [4]int{0, 1, 2, 3}, cut: map[int]bool{}}
 	s.Model = Model{Network: s, Keyed: true, NoticeNs: noticeNs}
-	s.SetMembers(1, []Voter{{1, 1}, {2, 1}, {3, 1}}, nil)
 	for i := 1; i <= 3; i++ {
 		s.p[i] = s.start(i, &Directory{Voter: Voter{i, 1}})
 	}
@@ -36,11 +41,13 @@ func newSite() *site {
 func (s *site) start(machine int, d *Directory) *Process {
 	p := s.Start(machine, d)
 	s.SetJoinEpoch(p, d.JoinEpoch)
+	s.Delivered(p, 1, founders, founders)
 	s.pass(1)
 	return p
 }
 
 func (s *site) write() {
+	s.Led(s.p[1], 1)
 	for _, p := range s.p[1:] {
 		s.Voted(p)
 		s.Heard(s.p[1], p)
@@ -110,31 +117,64 @@ func TestValidDirectoryHasTheNewestVotes(t *testing.T) {
 	if s.IsValid(backup) || !s.IsValid(own) {
 		t.Error("a later vote has not decided between the two")
 	}
-	s.SetMembers(2, []Voter{{1, 1}, {2, 1}, {3, 2}}, nil)
+	s.Delivered(s.p[1], 2, []Voter{{1, 1}, {2, 1}, {3, 2}}, founders)
 	if s.IsValid(own) {
 		t.Error("the directory of a replaced member is valid")
 	}
 }
 
 func TestWhoMustServe(t *testing.T) {
-	s := newSite()
-	expect := func(after string, majority bool, each int) {
-		t.Helper()
+	readmit := func(s *site, knows int) {
+		s.End(s.p[3])
+		s.start(3, &Directory{Voter: Voter{3, 2}})
+		s.Delivered(s.p[knows], 2, []Voter{{1, 1}, {2, 1}, {3, 2}}, founders)
+		s.End(s.p[1])
+	}
+	startEmpty := func(s *site) { s.start(4, &Directory{Voter: Voter{Member: 3}}) }
+	for name, c := range map[string]struct {
+		steps func(s *site)
+		each  int // 0: not even a majority
+	}{
+		"nothing":                     {func(*site) {}, 3},
+		"a cut between the followers": {func(s *site) { s.apart = [2]int{2, 3} }, 3},
+		"a cut from the leader":       {func(s *site) { s.apart = [2]int{1, 3} }, 2},
+		"a pause":                     {func(s *site) { s.p[2].Paused = true }, 2},
+		"a faulty disk":               {func(s *site) { s.p[2].Impaired = true }, 2},
+		"a stop, and a faulty disk": {func(s *site) {
+			s.End(s.p[1])
+			s.p[2].Impaired = true
+		}, 0},
+		"an empty process beside voters that have met": {startEmpty, 3},
+		"an empty process beside a voter that restarts": {func(s *site) {
+			startEmpty(s)
+			s.End(s.p[3])
+			s.start(3, s.p[3].Directory)
+		}, 2},
+		"the death of the leader in a change": {func(s *site) { readmit(s, 2) }, 2},
+		"that of the only node that knows it": {func(s *site) { readmit(s, 1) }, 0},
+	} {
+		s := newSite()
+		c.steps(s)
 		s.pass(1)
-		if got, list := s.Owed(); got != majority || len(list) != each {
-			t.Errorf("after %s: %v and %d, want %v and %d", after, got, len(list), majority, each)
+		if owed := s.Owed(); owed.Majority != (c.each > 0) || len(owed.Each) != c.each {
+			t.Errorf("after %s: %v and %d, want %d", name, owed.Majority, len(owed.Each), c.each)
 		}
 	}
-	expect("the start", true, 3)
-	s.cut[1] = true
-	expect("a cut", true, 0)
-	s.End(s.p[1])
-	expect("a stop", true, 2)
-	empty := s.start(4, &Directory{Voter: Voter{Member: 3}})
-	expect("the start of an empty machine", false, 0)
-	s.End(empty)
-	s.p[2].Impaired = true
-	expect("a fault of a disk", false, 0)
+}
+
+// A copy sends nothing to a member that joined after its backup, so that one cannot notice it.
+func TestWitnessMustBeKnownToTheCopy(t *testing.T) {
+	for _, known := range [][]Voter{founders, founders[1:]} {
+		s := newSite()
+		old := s.backup(3)
+		s.write()
+		s.End(s.p[2])
+		s.Delivered(s.start(4, old), 1, known, known)
+		s.pass(noticeNs)
+		if old.Noticed != (len(known) == 3) {
+			t.Errorf("a copy that knows %v is noticed: %v", known, old.Noticed)
+		}
+	}
 }
 
 func TestModelImportsNothingOfTheProduct(t *testing.T) {

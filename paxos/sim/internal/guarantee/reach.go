@@ -37,76 +37,121 @@ func (m *Model) settle() {
 			case !m.linked(p, q):
 				delete(p.settled, q)
 			case p.settled[q] || !m.finds(p, q) || !m.finds(q, p):
+			case !p.hasBegun() || !q.hasBegun():
 			case p.isNew && !q.isNew, !m.hasRival(p, q, func(*Process) bool { return true }):
 				p.settled[q] = true
 			}
 		}
 	}
 	for _, p := range m.processes {
-		p.isNew = false
+		p.isNew = p.isNew && !p.hasBegun()
 	}
 }
+
+// hasBegun reports whether a process has a cluster. One that starts empty must find that first.
+func (p *Process) hasBegun() bool { return p.epoch != 0 }
 
 // areTogether reports whether two processes surely hear each other. Either may be nil.
 func areTogether(p, q *Process) bool { return p != nil && q != nil && p.settled[q] && q.settled[p] }
 
-// mustHear reports whether p has to hear q sooner or later. It need not while it could hear a
-// process that only a person ends: one without votes, or with a faulty disk, or a test cluster's.
-// Nor need two processes look for each other if names have led both to other ones, and
-// a hidden process need not be found beside any second one.
+// mustHear reports whether p has to hear q sooner or later. It need not in three cases, each a row
+// of "Faults that it does not survive". Two at their listed ports that have met stay together.
 func (m *Model) mustHear(p, q *Process) bool {
-	needsPerson := func(r *Process) bool {
-		return !r.hadVote || r.Directory == nil || r.Impaired || r.isApart()
-	}
-	if !m.linked(p, q) || (m.mayBeMisled(p, q) && m.mayBeMisled(q, p)) {
+	switch {
+	case !m.linked(p, q), m.mayBeHidden(p, q):
+		return false
+	case areTogether(p, q):
+		return true
+	case m.hasRival(p, q, (*Process).needsPerson):
+		return false
+	case m.mayBeMisled(p, q) && m.mayBeMisled(q, p):
 		return false
 	}
-	isSecond := func(r *Process) bool { return r != q && r.Member == q.Member }
-	if q.Hidden && slices.ContainsFunc(m.processes, isSecond) {
-		return false
-	}
-	return m.finds(p, q) && !m.hasRival(p, q, needsPerson)
+	return m.finds(p, q)
 }
 
-// mayBeMisled reports whether a name has led p to another process of q's member.
-func (m *Model) mayBeMisled(p, q *Process) bool {
+// needsPerson reports whether a second process of a member stays until an operator stops it: it was
+// started empty, or has lost its disk.
+func (p *Process) needsPerson() bool { return !p.hadVote || p.Directory == nil }
+
+// hasCopy reports whether another process of q's member runs with old votes, and counts.
+func (m *Model) hasCopy(q *Process, counts func(*Process) bool) bool {
 	return slices.ContainsFunc(m.processes, func(r *Process) bool {
-		return r != q && r.Member == q.Member && m.linked(p, r) && p.knows[r.Machine]
+		return r != q && r.Member == q.Member && r.hadVote && counts(r)
 	})
 }
 
-// Owed says which service is promised after a quiet period. If majority is set, some member must
-// answer. each lists the processes that must all answer, since nothing separates any valid voters.
-func (m *Model) Owed() (majority bool, each []*Process) {
+// mayBeHidden reports whether q is not at its listed port, and a copy of it reaches p.
+func (m *Model) mayBeHidden(p, q *Process) bool {
+	return q.Hidden && m.hasCopy(q, func(r *Process) bool { return m.linked(p, r) })
+}
+
+// mayBeMisled reports whether a name has led p to a copy of q.
+func (m *Model) mayBeMisled(p, q *Process) bool {
+	return m.hasCopy(q, func(r *Process) bool { return m.linked(p, r) && p.knows[r.Machine] })
+}
+
+// Service is what is promised after a quiet period.
+type Service struct {
+	Majority bool       // a majority of the voters is connected, so some member must answer
+	Each     []*Process // those that reach the leader and a majority, and must all answer
+	IsAll    bool       // those are all voters that run with a sound disk
+}
+
+// Owed returns the service that is promised after a quiet period.
+func (m *Model) Owed() (owed Service) {
 	var able []*Process
-	isWhole := true
 	for _, v := range m.voters {
-		p := m.original(v.Member)
-		switch {
-		case p == nil:
-		case p.Paused || p.Impaired:
-			isWhole = false
-		default:
+		if p := m.original(v.Member); p != nil && !p.Paused && !p.Impaired {
 			able = append(able, p)
 		}
 	}
-	all := 1<<len(able) - 1
-	for set := all; set > 0; set-- {
+	if !m.hasConnectedMajority(able) {
+		return owed
+	}
+	owed.Majority = true
+	leaders := able // any of them may come to lead
+	if slices.Contains(m.processes, m.leader) && !m.leader.Paused {
+		leaders = []*Process{m.leader}
+	}
+	for _, p := range able {
+		if len(m.reached(p, leaders)) == len(leaders) && m.isMajority(m.reached(p, able)) {
+			owed.Each = append(owed.Each, p)
+		}
+	}
+	owed.IsAll = len(owed.Each) == len(able)
+	return owed
+}
+
+// reached returns those of some processes that p reaches, which includes p itself.
+func (m *Model) reached(p *Process, others []*Process) []*Process {
+	return slices.DeleteFunc(slices.Clone(others), func(q *Process) bool {
+		return p != q && !(m.mustHear(p, q) && m.mustHear(q, p))
+	})
+}
+
+// hasConnectedMajority reports whether a majority among some processes all reach each other.
+func (m *Model) hasConnectedMajority(able []*Process) bool {
+	for set := 1<<len(able) - 1; set > 0; set-- {
 		var group []*Process
 		for i, p := range able {
 			if set>>i&1 != 0 {
 				group = append(group, p)
 			}
 		}
-		if !hasQuorum(group, m.voters) || !hasQuorum(group, m.former) || !m.isConnected(group) {
-			continue
+		missesOne := func(p *Process) bool { return len(m.reached(p, group)) < len(group) }
+		if m.isMajority(group) && !slices.ContainsFunc(group, missesOne) {
+			return true
 		}
-		if set == all && isWhole {
-			return true, group
-		}
-		return true, nil
 	}
-	return false, nil
+	return false
+}
+
+// isMajority reports whether processes with valid directories are a majority of the voters. If none
+// of them has delivered the last change, they must be one of the earlier voters too.
+func (m *Model) isMajority(group []*Process) bool {
+	knowsChange := slices.ContainsFunc(group, func(p *Process) bool { return p.epoch == m.epoch })
+	return hasQuorum(group, m.voters) && (knowsChange || hasQuorum(group, m.former))
 }
 
 func hasQuorum(group []*Process, voters []Voter) bool {
@@ -116,16 +161,5 @@ func hasQuorum(group []*Process, voters []Voter) bool {
 			count++
 		}
 	}
-	return voters == nil || count >= quorum(voters)
-}
-
-func (m *Model) isConnected(group []*Process) bool {
-	for _, p := range group {
-		for _, q := range group {
-			if p != q && !m.mustHear(p, q) {
-				return false
-			}
-		}
-	}
-	return true
+	return count >= quorum(voters)
 }
