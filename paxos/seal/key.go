@@ -1,7 +1,6 @@
 package seal
 
 import (
-	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hkdf"
 	"crypto/hmac"
@@ -14,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"wirepaxos/internal/aesgcm"
 	"wirepaxos/paxos"
 )
 
@@ -104,15 +104,7 @@ func (m *deriver) infoOf(s *sender) []byte {
 func (m *deriver) expand(info []byte) cipher.AEAD {
 	m.mac.Reset()
 	m.mac.Write(append(info, 1)) // HKDF ends its first block with 1
-	block, err := aes.NewCipher(m.mac.Sum(m.sum[:0])[:16])
-	if err != nil {
-		panic(fmt.Sprintf("seal: %v", err)) // the key has another length
-	}
-	c, err := cipher.NewGCM(block)
-	if err != nil {
-		panic(fmt.Sprintf("seal: %v", err)) // the block has another length
-	}
-	return c
+	return aesgcm.New(m.mac.Sum(m.sum[:0])[:16])
 }
 
 // PlainLine names the line of a key file that accepts unauthenticated frames.

@@ -1,10 +1,10 @@
 package core
 
 import (
-	"crypto/aes"
 	"crypto/cipher"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/aesgcm"
 )
 
 const (
@@ -20,18 +20,11 @@ type floor struct {
 	nonce, plain, sealed []byte
 }
 
-func newFloor() (*floor, error) {
-	block, err := aes.NewCipher(make([]byte, floorKeyBytes))
-	if err != nil {
-		return nil, err
-	}
-	c, err := cipher.NewGCM(block)
-	if err != nil {
-		return nil, err
-	}
+func newFloor() *floor {
+	c := aesgcm.New(make([]byte, floorKeyBytes))
 	f := &floor{cipher: c, nonce: make([]byte, c.NonceSize()), plain: make([]byte, floorRunBytes)}
 	f.sealed = c.Seal(nil, f.nonce, f.plain, nil)
-	return f, nil
+	return f
 }
 
 // measure returns the nanoseconds for one byte.

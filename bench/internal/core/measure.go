@@ -141,10 +141,7 @@ func (t *testbed) label(ctx context.Context, leader int) {
 }
 
 func (t *testbed) measure(ctx context.Context, p Point, rounds int) (Result, error) {
-	f, err := newFloor()
-	if err != nil {
-		return Result{}, err
-	}
+	f := newFloor()
 	leader, values, floorLabels := t.leader(), p.roundValues(), withRole(ctx, "floor")
 	t.label(ctx, leader)
 	var before [replicas + 1]dataplane.Counters

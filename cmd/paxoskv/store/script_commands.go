@@ -1,6 +1,7 @@
 package store
 
 import (
+	"crypto/fips140"
 	"crypto/sha1"
 	"encoding/hex"
 	"errors"
@@ -74,7 +75,8 @@ func newScripts() scripts {
 }
 
 func hashScript(text []byte) string {
-	sum := sha1.Sum(text)
+	var sum [sha1.Size]byte
+	fips140.WithoutEnforcement(func() { sum = sha1.Sum(text) }) // Redis's protocol prescribes it
 	return hex.EncodeToString(sum[:])
 }
 

@@ -25,13 +25,13 @@
 package call
 
 import (
-	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/binary"
 	"hash"
 
+	"wirepaxos/internal/aesgcm"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/seal"
 )
@@ -218,8 +218,7 @@ type connection struct {
 
 // connect returns the connection of the ticket in a frame.
 func (s *signer) connect(t ticket, frame []byte) connection {
-	block, _ := aes.NewCipher(s.sum(frame[ticketFrom:ticketTo])) // 16 bytes are a valid key
-	aead, _ := cipher.NewGCM(block)                              // AES has the right block size
+	aead := aesgcm.New(s.sum(frame[ticketFrom:ticketTo]))
 	return connection{ticket: t, aead: aead, key: s.id}
 }
 
