@@ -198,6 +198,10 @@ func newClusterCheck() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			err = node.CheckFile(f)
+			if err != nil {
+				return err
+			}
 			cluster.Explain(os.Stdout, f)
 			return nil
 		},
