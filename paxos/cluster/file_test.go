@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/text/encoding/unicode"
+
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 )
@@ -84,9 +86,12 @@ func TestByteOrderMark(t *testing.T) {
 	const conf = "acceptor 0 127.0.0.1 8800\nproposer 0 127.0.0.1 5550\n"
 	want := parsed(t, "paxos.conf", conf)
 	for _, text := range []string{conf, string(want.Encode())} {
-		got := parsed(t, "cluster", "\ufeff"+text)
-		if got.Cluster != want.Cluster || ids(got.Nodes) != ids(want.Nodes) {
-			t.Errorf("%q became\n%s", text, got.Encode())
+		wide, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(text)
+		for _, saved := range []string{"\ufeff" + text, wide} {
+			got := parsed(t, "cluster", saved)
+			if got.Cluster != want.Cluster || ids(got.Nodes) != ids(want.Nodes) {
+				t.Errorf("%q became\n%s", saved, got.Encode())
+			}
 		}
 	}
 }

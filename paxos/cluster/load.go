@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"wirepaxos/internal/sys"
+	"wirepaxos/internal/textfile"
 )
 
 // Load reads the file at path: a cluster.toml, or a paxos.conf of Kernel Paxos or libpaxos. A
@@ -48,7 +49,7 @@ func Parse(name string, data []byte) (*File, []Warning, error) {
 			Text: fmt.Sprintf("longer than %d bytes: give the path of a cluster file",
 				MaxFileBytes)}
 	}
-	data = bytes.TrimPrefix(data, []byte("\ufeff")) // a byte order mark
+	data = textfile.Decode(data)
 	if isTOML(name, data) {
 		f, err := parseTOML(name, data)
 		return f, nil, err

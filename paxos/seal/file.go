@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"wirepaxos/internal/textfile"
 	"wirepaxos/paxos"
 )
 
@@ -81,7 +82,7 @@ func Load(path string) (Keys, error) {
 func Parse(text string) (keys Keys, err error) {
 	var send, take Keys
 	encrypt := false
-	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) { // a byte order mark
+	for line := range strings.Lines(string(textfile.Decode([]byte(text)))) {
 		words := strings.Fields(line)
 		if len(words) == 0 || strings.HasPrefix(words[0], "#") {
 			continue

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"golang.org/x/text/encoding/unicode"
 )
 
 // A key file that is too long is refused. It would lose its last keys.
@@ -64,5 +66,11 @@ func TestByteOrderMark(t *testing.T) {
 		if err != nil || keys[0] != want {
 			t.Errorf("%q: %v, %v", start, keys, err)
 		}
+	}
+	encoder := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder()
+	text, _ := encoder.String("send " + want.String() + "\r\n")
+	keys, err := Parse(text)
+	if err != nil || keys[0] != want {
+		t.Errorf("in UTF-16: %v, %v", keys, err)
 	}
 }

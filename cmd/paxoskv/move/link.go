@@ -15,8 +15,10 @@ import (
 	"strings"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/internal/keypair"
 	"wirepaxos/cmd/paxoskv/internal/password"
 	"wirepaxos/cmd/paxoskv/resp"
+	"wirepaxos/internal/textfile"
 )
 
 // Server says how to reach a store or a Redis.
@@ -136,7 +138,7 @@ func (s Server) connect(ctx context.Context, u *url.URL, l *link) (net.Conn, err
 	}
 	secure := tls.Dialer{NetDialer: &d, Config: &tls.Config{}}
 	if s.CAFile != "" {
-		text, err := os.ReadFile(s.CAFile)
+		text, err := textfile.Read(s.CAFile)
 		secure.Config.RootCAs = x509.NewCertPool()
 		if err != nil {
 			return nil, fmt.Errorf("%stls-ca: %w", s.Flags, err)
@@ -146,7 +148,7 @@ func (s Server) connect(ctx context.Context, u *url.URL, l *link) (net.Conn, err
 	}
 	own := new(tls.Certificate)
 	if s.CertFile != "" {
-		pair, err := tls.LoadX509KeyPair(s.CertFile, cmp.Or(s.KeyFile, s.CertFile))
+		pair, err := keypair.Load(s.CertFile, cmp.Or(s.KeyFile, s.CertFile))
 		if err != nil {
 			return nil, fmt.Errorf("%stls-cert and %[1]stls-key: %w", s.Flags, err)
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/internal/keypair"
 	"wirepaxos/paxos/control"
 )
 
@@ -25,7 +26,7 @@ type certificate struct {
 }
 
 func (o *Options) readCertificate() (certificate, error) {
-	pair, err := tls.LoadX509KeyPair(o.Cert, o.Key)
+	pair, err := keypair.Load(o.Cert, o.Key)
 	if err != nil {
 		return certificate{}, fmt.Errorf("--tls-cert, --tls-key: %w: name a certificate and its "+
 			"key as PEM files", err)

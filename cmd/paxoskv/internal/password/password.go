@@ -8,8 +8,6 @@
 package password
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -18,8 +16,9 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"wirepaxos/internal/textfile"
 )
 
 const (
@@ -112,7 +111,7 @@ func split(text string) (all lines) {
 
 // readLines returns the passwords as their writer means them, and the warnings.
 func readLines(file []byte) (passwords, warnings []string) {
-	text, encoding := decode(file)
+	text := string(textfile.Decode(file))
 	all := split(text)
 	if len(all.plain) == 0 || slices.ContainsFunc(all.plain, isData) {
 		return nil, warnOfWhole(all)
@@ -135,9 +134,8 @@ func readLines(file []byte) (passwords, warnings []string) {
 	switch {
 	case len(all.comments) > 0:
 		differs(all.comments[0], "is a comment", remove)
-	case encoding != "":
-		differs(line{number: 1}, "begins with a byte order mark ("+encoding+")",
-			"save it as UTF-8 without one")
+	case text != string(file):
+		differs(line{number: 1}, "begins with a byte order mark", "save it as UTF-8 without one")
 	case own.text != passwords[0]:
 		differs(own, "begins or ends with whitespace", remove)
 	case len(all.blanks) > 0 && (all.blanks[0].number == 1 || all.blanks[0].text != ""):
@@ -187,20 +185,4 @@ func doubtfulPart(p string) string {
 		return "a pair of quotes"
 	}
 	return ""
-}
-
-// decode returns a file's text without a byte order mark, and the encoding that the mark names.
-// Windows PowerShell writes UTF-16.
-func decode(file []byte) (text, encoding string) {
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(file) >= 2 && len(file)%2 == 0 && order.Uint16(file) == 0xfeff {
-			units := make([]uint16, len(file)/2-1)
-			_, _ = binary.Decode(file[2:], order, units) // the sizes fit
-			return string(utf16.Decode(units)), "UTF-16"
-		}
-	}
-	if rest, marked := bytes.CutPrefix(file, []byte(mark)); marked {
-		return string(rest), "UTF-8"
-	}
-	return string(file), ""
 }

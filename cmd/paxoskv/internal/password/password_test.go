@@ -38,9 +38,9 @@ func TestFilesAsPeopleWriteThem(t *testing.T) {
 		{"\nzzz\n", "zzz|\nzzz", "line 1 is blank"},
 		{"zzz\n \n", "zzz|zzz\n ", "line 2 is blank"},
 		{"zzz \n", "zzz|zzz ", "line 1 begins or ends with whitespace"},
-		{"\ufeffzzz\n", "zzz|\ufeffzzz", "line 1 begins with a byte order mark (UTF-8)"},
+		{"\ufeffzzz\n", "zzz|\ufeffzzz", "line 1 begins with a byte order mark"},
 		{"\xff\xfez\x00\n\x00", "z|\xff\xfez\x00\n\x00", "line 1 begins with a byte order mark"},
-		{"\xfe\xff\x00z", "z|\xfe\xff\x00z", "line 1 begins with a byte order mark (UTF-16)"},
+		{"\xfe\xff\x00z", "z|\xfe\xff\x00z", "line 1 begins with a byte order mark"},
 		// No part of these is accepted: it may be easy to guess.
 		{"title\n\nyyy\n", "title\n\nyyy", "line 3 is not expected"},
 		{"zzz\n take yyy\n", "zzz\n take yyy", "line 2 is not expected"},
