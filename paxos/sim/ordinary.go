@@ -63,6 +63,7 @@ type place struct {
 	directory *guarantee.Directory // on its disk; nil: there is none
 	process   *guarantee.Process   // nil: none runs
 	isWanted  bool                 // its supervisor restarts a process that ends by itself
+	loggedAt  int64                // when its acceptor last appended a record
 
 	epoch  paxos.Epoch        // of the last membership that the model was told for it
 	doomed *guarantee.Process // it is killed when it delivers a change
@@ -327,6 +328,12 @@ func (o *ordinary) onStep(v *place, s *node.Stepped) {
 		return m.Kind == paxos.KindPromise || m.Kind == paxos.KindAccepted
 	}
 	if s.Role == cluster.Acceptor {
+		if len(s.Out.Log) > 0 || v.disk.isImpaired() {
+			v.loggedAt = o.w.now
+		}
+		if roleOf[*paxos.Acceptor](v.machine, v.replicaID()).DoubtsAll() {
+			return // its answers say that it is a backup, so it does not become the valid directory
+		}
 		if slices.ContainsFunc(s.Out.Now, isVote) || slices.ContainsFunc(s.Out.After, isVote) {
 			o.noteJoinEpoch(v)
 			o.checkNoCopy(v, "votes")

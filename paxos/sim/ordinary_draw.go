@@ -35,6 +35,7 @@ var copyEvents = []event{(*composer).backupElsewhere, (*composer).backupInTest,
 	(*composer).emptyElsewhere, (*composer).diskElsewhere}
 
 var otherEvents = []event{(*composer).restart, (*composer).pause, (*composer).wipe,
+	(*composer).restoreInOutage, (*composer).zerosInOutage, (*composer).moveInPartition,
 	(*composer).restore, fault(fillDisk, repairDisk), fault(hangDisk, repairDisk),
 	fault(limitFiles, repairDisk), fault(isolate, repairLinks), fault(lengthenLinks, repairLinks),
 	(*composer).cutLink, (*composer).changeMembers, (*composer).handOver, (*composer).changeLoad,
@@ -165,16 +166,21 @@ func (c *composer) restore(v *place) { c.loseDisk(v, startBackup) }
 
 // loseDisk replaces the directory of a process, as long as a majority keeps its own.
 func (c *composer) loseDisk(v *place, start verb) {
-	kept := c.validPlaces()
-	kept = slices.DeleteFunc(kept, func(k *place) bool {
-		return k == v || slices.ContainsFunc(c.planned, func(p plannedStep) bool {
-			return p.step.at == k.index && (p.verb == startEmpty || p.verb == startBackup)
-		})
-	})
-	if 2*len(kept) > len(c.model.Voters()) && zoneOf(v.index) == 0 {
+	if c.mayLoseDisk(v) {
 		c.then(c.ending(v))
 		c.later(step{verb: start, at: v.index, member: v.member})
 	}
+}
+
+func (c *composer) mayLoseDisk(v *place) bool {
+	kept := c.validPlaces()
+	kept = slices.DeleteFunc(kept, func(k *place) bool {
+		return k == v || slices.ContainsFunc(c.planned, func(p plannedStep) bool {
+			return p.step.at == k.index &&
+				(p.verb == startEmpty || p.verb == startBackup || p.verb == zeroLog)
+		})
+	})
+	return 2*len(kept) > len(c.model.Voters()) && zoneOf(v.index) == 0
 }
 
 // unused returns a host that has had no directory, or sometimes the container of v's member. It

@@ -201,7 +201,7 @@ func (o *ordinary) changeDisk(st step) bool {
 	case st.verb == repairDisk && v.disk.isImpaired():
 		v.disk.repair()
 	default:
-		return false
+		return o.damageLog(st)
 	}
 	return true
 }

@@ -19,6 +19,7 @@ func (m *Model) Advance(now int64) {
 		isSeen := p.besideNs >= m.NoticeNs
 		p.IsSeen = isSeen && !p.needsPerson()
 		p.IsSeenWithoutVotes = isSeen && p.needsPerson()
+		p.record(now)
 		if p.IsSeen {
 			p.Directory.Noticed = true
 		}
@@ -97,11 +98,10 @@ func (m *Model) judgeStale(p *Process) string {
 			continue
 		}
 		isHeard = true
-		remembers := q.heard[p.Member] > p.Directory.vote
-		isKnown = isKnown || (remembers && areTogether(q, p))
+		isKnown = isKnown || (q.remembers(p) && areTogether(q, p))
 	}
 	switch {
-	case !isHeard || isKnown:
+	case !isHeard || isKnown || p.Directory.lostEnd:
 		return ""
 	case o != nil:
 		return SplitCopies

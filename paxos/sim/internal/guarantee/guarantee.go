@@ -31,6 +31,9 @@ type Directory struct {
 	vote  int  // the number of its last vote
 	twin  bool // it was started beside an equal directory
 
+	recorded [maxMembers]int // by member: the number of the last vote that it has on its disk
+	lostEnd  bool            // see LoseEnd
+
 	// Noticed says that it has run for long enough beside the member's valid directory. It must
 	// never take that one's place.
 	Noticed bool
@@ -63,6 +66,8 @@ type Process struct {
 	knows     map[int]bool      // machines to which a name has led it
 	wasBeside bool              // it ran beside the valid directory at the last Advance
 	besideNs  int64             // for how long, divided among the second processes of its member
+
+	unrecorded []hearing // of the last RecordNs
 }
 
 // Model is the state of one history.
@@ -112,6 +117,7 @@ func (m *Model) SetJoinEpoch(p *Process, epoch int) {
 	p.hadVote = p.hadVote || epoch != 0
 	if d := p.Directory; d != nil && d.JoinEpoch != epoch {
 		d.JoinEpoch, d.vote = epoch, 0
+		d.lostEnd = false
 	}
 }
 
@@ -127,6 +133,7 @@ func (m *Model) Voted(p *Process) {
 	m.votes++
 	m.newest[d.Voter] = m.votes
 	d.vote, d.twin = m.votes, false
+	d.lostEnd = false
 }
 
 // Heard records that a process has received the last promise or vote of another.
