@@ -29,7 +29,7 @@ func (n *Node) Err() error {
 			return err
 		}
 	}
-	return nil
+	return n.resumption.err()
 }
 
 // shrinkFor wraps Config.WriteState: before work is retried that has found the disk full, the logs

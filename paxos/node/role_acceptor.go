@@ -23,6 +23,8 @@ type acceptorRole struct {
 
 	refusedBefore uint64 // Counters.LogFull when the disk last worked: see canLog
 
+	loggedAt paxos.Time // of its last record: see noteResumed
+
 	early []paxos.Message // registrations that arrived while unmarked
 }
 
@@ -107,6 +109,9 @@ func (r *acceptorRole) after(n *Node) (held bool) {
 	}
 	if r.durable == nil {
 		return false
+	}
+	if len(r.out.Log) > 0 {
+		r.loggedAt = n.now
 	}
 	r.durable.Excuse(n.now, r.out)
 	held = r.durable.AfterStep(r.Acceptor, r.out)

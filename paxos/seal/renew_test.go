@@ -49,7 +49,8 @@ func TestReceiverFollowsRenewals(t *testing.T) {
 	for _, key := range []Key{secret, encrypting} {
 		from, to := newGuard(start(1), key), newGuard(start(1), NewKey(), secret)
 		for _, border := range []uint64{firstKeyFrames, 1 << phaseBits, 5 << phaseBits} {
-			for i, number := range []uint64{border - 2, border, border - 1, border + 1, border + 2} {
+			for i, step := range []uint64{0, 2, 1, 3, 4} {
+				number := border - 2 + step
 				from.Renew(i != 3)
 				frame := send(from, 1, 1<<2, 2, number)
 				forged := send(newGuard(start(1), NewKey()), 1, 1<<2, 2, number<<8)
@@ -87,7 +88,8 @@ func TestRenewedKeyIsKept(t *testing.T) {
 		}
 	}
 	late := testing.AllocsPerRun(10, exchange)
-	from, to, number = newGuard(start(1), secret), newGuard(start(1), secret), 0
+	from, to = newGuard(start(1), secret), newGuard(start(1), secret)
+	number = 0
 	if early := testing.AllocsPerRun(10, exchange); late != early {
 		t.Errorf("%v allocations with renewed keys, and %v with the first", late, early)
 	}

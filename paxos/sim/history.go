@@ -73,7 +73,7 @@ func newHistoryPlan(seed uint64, profile *Profile) *plan {
 			"value_bytes=262144", "sessions=1024", "encrypt=false", "retry=20ms",
 			fmt.Sprint("window=", pick(&r, 64, 256)), fmt.Sprintf("heartbeat=%dms", timeout/4),
 			fmt.Sprintf("leader_timeout=%dms", timeout), "lease=" + pick(&r, "1s", "2s")}}
-	if profile.ordinary { // its load is light, and the memory of new processes is costly
+	if profile.ordinary || profile.resumes { // the load is light, and memory is costly
 		p.sizes = node.Sizes{Inbox: 256, Outbox: 256, Arena: 1 << 15, Queue: 1 << 14,
 			ProposerBytes: 1 << 15, Rounds: 64}
 		p.set("value_bytes", "65536")

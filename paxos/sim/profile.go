@@ -83,6 +83,7 @@ type Profile struct {
 	callers      bool     // a history with remote clients: see profile_callers.go
 	overload     bool     // such a history whose commands take time: see profile_overload.go
 	ordinary     bool     // a history of small steps that overlap: see ordinary.go
+	resumes      bool     // a history of snapshots of memory: see profile_resumed.go
 	duplicates   bool     // such a history that always has second processes of its members
 	rots         bool     // deployed, with damaged disks in place of its faults: see profile_rot.go
 	disks        bool     // deployed, but its disks fail and fill instead: see profile_disks.go
@@ -221,6 +222,8 @@ var Profiles = []*Profile{
 	{Name: "copies", Help: "the same, always with backups and new machines beside their members",
 		skewed: true, history: true, ordinary: true, duplicates: true,
 		lossPPM: 10_000, duplicatePPM: 10_000},
+	{Name: "resumed", Help: "virtual machines pause, and resume from snapshots of their memory",
+		skewed: true, history: true, resumes: true, duplicatePPM: 10_000},
 	{Name: "rot", Help: "3 or 5 replicas whose logs and checkpoints are damaged, several at once",
 		runNs: [2]int64{500 * ms, 1000 * ms}, skewed: true, durable: true, replicas: true,
 		lossPPM: 10_000, partitionNs: 2000 * ms, pauseNs: 1500 * ms, powerNs: 2000 * ms,

@@ -147,7 +147,7 @@ func (v *server) open(r *bootstrap.Run) error {
 	}
 	port := v.openAddressed(far)
 	v.file, v.ids, v.writes = f, []uint16{id}, nil
-	c := node.Config{File: f, Nodes: v.ids, Ports: []dataplane.Port{port}, Ways: ways, MTU: f.MTU,
+	c := node.Config{File: f, Nodes: v.ids, Ports: v.ports(port), Ways: ways, MTU: f.MTU,
 		Now: v.clock.local(v.w.now), Draw: v.draw, Keys: v.h.keys, Started: v.startTime(),
 		State: func(id uint16) (*cluster.State, error) {
 			return cluster.NewState(v.disk, stateDir, f.Cluster, f.Group, id), nil

@@ -83,6 +83,9 @@ func play(cfg *Config) (w *world) {
 			o.playOrdinary(cfg.Seed)
 		}
 		o.conclude()
+	case cfg.Profile.resumes:
+		w = emptyWorld(cfg)
+		newHistory(w, cfg.Seed, maxFounders).playResumes()
 	case cfg.Profile.history:
 		w = emptyWorld(cfg)
 		newHistory(w, cfg.Seed, historyMachines).play()

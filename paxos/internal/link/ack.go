@@ -15,6 +15,7 @@ const (
 	flagJoins               // the sender takes long frames
 	flagShares              // the sender takes shared frames
 	flagRenews              // the sender takes frames with a renewed key
+	flagResumed             // the receiver has used one number for two frames
 
 	takesShift = 16 // the upper half of the flags is Config.TakesBatch
 )
@@ -109,8 +110,7 @@ func (p *Peer) Received(now int64, number uint64, data int) {
 	lost := in.bitmap>>minReorder&1 == 0 && in.next > minReorder
 	awaited := data > 0 && p.PeerRepeats
 	if lost || awaited {
-		in.urgent = true
-		p.wake(now)
+		p.acknowledgeNow(now)
 	}
 }
 
@@ -119,7 +119,8 @@ func (p *Peer) MustAck() bool { return p.inbound.urgent || p.request }
 
 // AckDue reports whether to piggyback an acknowledgement on an outgoing frame.
 func (p *Peer) AckDue(now int64) bool {
-	return p.MustAck() || now >= p.inbound.due || p.inbound.toldRepeats != p.Repeats
+	isQuiet := p.acks && now-p.heardAt >= quietAfter
+	return p.MustAck() || now >= p.inbound.due || p.inbound.toldRepeats != p.Repeats || isQuiet
 }
 
 // Ack writes the acknowledgement for a frame that will have length bytes.
@@ -142,6 +143,9 @@ func (p *Peer) Ack(now int64, b *[AckSize]byte, length int) {
 func (p *Peer) encodeAck(now int64, b *[AckSize]byte, flags uint32) {
 	if p.Repeats {
 		flags |= flagRepeats
+	}
+	if p.resumption.ofPeer {
+		flags |= flagResumed
 	}
 	flags |= p.abilities
 	in := &p.inbound
@@ -172,11 +176,14 @@ func (p *Peer) OnAck(now, arrived int64, b []byte) bool {
 	p.lengths.shares = flags&flagShares != 0
 	p.renews = flags&flagRenews != 0
 	if flags&flagRequest != 0 {
-		p.inbound.urgent = true
-		p.wake(now)
+		p.acknowledgeNow(now)
 	}
 	a := arrivals{next: le.Uint64(b), bitmap: le.Uint64(b[8:]), run: le.Uint32(b[16:])}
-	if le.Uint32(b[24:]) == uint32(p.cfg.Incarnation) {
+	switch {
+	case le.Uint32(b[24:]) != uint32(p.cfg.Incarnation):
+	case a.next > p.flight.next || flags&flagResumed != 0:
+		p.resumption.proven = true
+	default:
 		p.acknowledged(now, arrived, a, int64(le.Uint32(b[20:])))
 	}
 	p.sampleHealth(now)

@@ -93,12 +93,16 @@ func (p *Peer) SentLong(now int64, packets, length int, content Content) {
 // acknowledged processes an acknowledgement, which its sender held for delay.
 func (p *Peer) acknowledged(now, arrived int64, a arrivals, delay int64) {
 	f := &p.flight
-	if a.next == 0 || a.next > f.next || a.next < f.acked.next {
+	if a.next == 0 || a.next < f.acked.next {
 		return
 	}
 	if a.next > f.acked.next {
 		p.ackedAt = now
-		if f.next-a.next < uint64(len(f.frames)) && delay <= maxAckDelay {
+		isRecorded := f.next-a.next < uint64(len(f.frames))
+		if isRecorded {
+			p.resumption.confirmedAt = f.at(a.next - 1).sentAt
+		}
+		if isRecorded && delay <= maxAckDelay {
 			p.sample(now, arrived-f.at(a.next-1).sentAt, delay)
 		}
 	}

@@ -55,6 +55,8 @@ type Peer struct {
 	health  health
 	lengths lengths
 
+	resumption resumption
+
 	abilities uint32 // the flags of each acknowledgement that describe this process
 
 	heardAt    int64
@@ -96,6 +98,7 @@ func (p *Peer) Restart(incarnation uint64) {
 	p.forget()
 	p.acks = false
 	p.renews = false
+	p.resumption.ofPeer = false
 	p.requests = 0
 	p.Window = 0
 	p.Repeats = false

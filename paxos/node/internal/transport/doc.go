@@ -35,5 +35,6 @@
 //
 // Each process on another host has a link (links.go), with congestion control and path MTU
 // discovery. Data beyond the congestion window waits in the link's queue, and Flush sends it later.
-// Such a peer may move to another address (roam.go), or run twice (duplicates.go).
+// Such a peer may move to another address (roam.go), run twice (duplicates.go), or resume from a
+// snapshot of its memory (resume.go).
 package transport

@@ -40,6 +40,9 @@ func (t *Transport) authenticate(pt *port, f *dataplane.Frame, h *paxos.FrameHea
 	}
 	messages, drop = t.open(f, h, messages)
 	p := t.routes[h.Sender].link
+	if p != nil && paxos.IsSealed(f.Data) {
+		drop = t.checkRepetition(p, f.Data, h, drop)
+	}
 	if drop == paxos.DropNone && p != nil {
 		p.encrypted = paxos.IsEncrypted(f.Data)
 	}

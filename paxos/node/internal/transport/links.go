@@ -45,7 +45,8 @@ type peer struct {
 	long      []byte        // buffer for a long frame; nil: the peer gets none
 	longUser  *builder      // whose open frame is in long; nil: it is free
 	roaming
-	encrypted bool // its last accepted frame was encrypted
+	recent    [recentTags]seenFrame // by number
+	encrypted bool                  // its last accepted frame was encrypted
 	foreign   foreignRun
 	emptyAt   paxos.Time // when it last asked as a node without state; 0: never
 	badKeyAt  paxos.Time // when a frame from its address last failed authentication; 0: never
@@ -114,6 +115,7 @@ func (t *Transport) handleAck(m *paxos.Message) paxos.Drop {
 	if !p.OnAck(t.now, t.readClock(), m.Data) {
 		return paxos.DropMessage
 	}
+	t.checkResumption(p)
 	udp := p.builder.port.udp
 	if first && udp != nil {
 		p.setFragmenting(udp.UnfragmentedMTU() < link.BaseMTU)

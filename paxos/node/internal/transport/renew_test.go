@@ -33,9 +33,9 @@ func (m *process) hasFirstKey(b *builder) bool {
 	sent := m.ports[0].Sent
 	m.ports[0].Sent, m.ports[0].Peers = nil, nil
 
-	h, messages, _ := paxos.ParseSealed(sent[0], m.id.cluster, m.id.group)
+	h, messages := m.decrypt(sent[0])
 	g := seal.New(seal.Config{Cluster: h.Cluster, Group: h.Group, Incarnation: h.Incarnation,
-		Keys: testKeys})
+		Keys: testKeys, Encrypt: m.Encrypts()})
 	g.Renew(false)
 	var w paxos.FrameWriter
 	again := make([]byte, len(sent[0]))

@@ -55,6 +55,9 @@ type Config struct {
 	Superseded func()              // a peer has heard a later incarnation of this process
 	Standing   func() Standing     // of this process, for its responses to challenges
 	Duplicate  func(d Duplicate)   // a node runs twice; called again and again while that lasts
+	// Resumed gets a peer's proof that this process has resumed from a snapshot of its memory,
+	// which was taken at since or later. The caller must then end each cycle with Discard.
+	Resumed func(by paxos.NodeID, since paxos.Time)
 }
 
 // Way is the route to an endpoint.
