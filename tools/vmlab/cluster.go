@@ -110,7 +110,7 @@ func (r clusterRun) step(i int) script.Step {
 	result, state := fmt.Sprintf("/tmp/result%d.json", i), stateOf(i)
 	common := []string{"--config", "/etc/cluster.toml", "--state-dir", state, "--mode", r.mode,
 		fmt.Sprintf("--multicast=%v", r.multicast),
-		"--idle", "block", "--quiet"}
+		"--idle", "block", "--quiet", "--insecure"}
 	acceptors := append([]string{"/bin/wirepaxos", "acceptor", "--id", "1,2,3"}, common...)
 	client := append([]string{"/bin/wirepaxos", "client", "--id", "5,4", "--check",
 		"--progress=false", "--core", fmt.Sprint(cores - 1),
