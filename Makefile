@@ -141,7 +141,7 @@ kv-check: ## compare paxoskv with redis-server: 100,000 random commands
 	@$(GO) run ./tools/kvcheck $(KVFLAGS)
 
 .PHONY: zerocopy
-zerocopy: ## test zero-copy on virtio_net and igb in QEMU (fetches 215 MB of packages once)
+zerocopy: ## test zero-copy on virtio_net and igb in QEMU (fetches 240 MB of packages once)
 	@$(GO) run ./tools/vmlab $(VMFLAGS)
 
 .PHONY: instructions

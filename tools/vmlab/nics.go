@@ -37,7 +37,7 @@ type lab struct {
 	flavour string   // of Debian's kernel
 	modules []string // the guest loads them in this order
 	kernel  string   // parameters
-	newQEMU bool     // QEMU is of the kernel's Debian release, with all its libraries
+	newQEMU bool     // QEMU is of the kernel's Debian release
 	counts  bool     // its clock counts instructions
 	nics    []machineNIC
 	suite   string // of a stock kernel; "": the newest kernel of -suite
