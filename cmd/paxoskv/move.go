@@ -19,9 +19,11 @@ rediss:// for TLS, or unix:///path. valkey:// and valkeys:// work too.`
 const exportDetails = `The program that reads the output of "export -" may pause for a minute at
 most.
 
-Redis 8.8 and Valkey 9 misread a stream entry that has a field of exactly
-16,378 or 2,097,146 bytes, just as they do in a file that Redis 7.0 wrote.
-export names any such entry.
+Redis 8.8 and Valkey 9.1 changed how an RDB file stores a stream's field of
+exactly 16,378 or 2,097,146 bytes, and crash on the earlier form. No RDB file
+suits both them and earlier releases. export writes the earlier form, and names
+any such entry. With --aof, all releases from Redis 7.0 on load the file: name
+it appendonly.aof, and start the server beside it with "--appendonly yes".
 
 An export stores expiry times as wall-clock times. If a key has lived past its
 wall-clock expiry time in the store, it expires when the export is loaded.
@@ -55,6 +57,8 @@ Redis loads the file from version 5 on, or from 7.0 on if it has streams.
 		},
 	}
 	storeFlags(c.Flags(), "from", &e.From)
+	c.Flags().BoolVar(&e.AOF, "aof", false,
+		"write an append-only file, whose streams all releases of Redis and Valkey read")
 	c.Flags().BoolVar(&e.Stale, "stale", false,
 		"take what this replica has, also without a quorum; it may lack the latest writes")
 	return c

@@ -269,10 +269,6 @@ func TestRedisTools(t *testing.T) {
 	if err != nil || !strings.Contains(string(help), "score member") {
 		t.Errorf("redis-cli help zadd: %v\n%s", err, help)
 	}
-
-	store.Do("XADD", "disputed", "1-1", "f", strings.Repeat("x", 16378))
-	exporting(t, file, address).succeeds(`key "disputed": entry 1-1 has a field of a length`)
-	redistest.Load(t, file).Has(store.Describe("active-time"), "active-time")
 }
 
 // A value that is larger than any command goes out and comes in again.

@@ -21,6 +21,7 @@ type Export struct {
 	From  Server
 	File  string    // "-": standard output
 	Stale bool      // take the state of that replica, which needs no quorum and may be old
+	AOF   bool      // write an append-only file: see aofWriter
 	Out   io.Writer // for the progress
 	Warn  func(format string, args ...any)
 }
@@ -104,12 +105,21 @@ func (e Export) fetch(ctx context.Context, out io.Writer, p *progress) (keys, si
 	if err != nil {
 		return 0, 0, err
 	}
-	copied := &tee{from: l.in, to: out}
+	written := &counter{to: out}
+	copied := &tee{from: l.in, to: written}
+	var aof *aofWriter
+	if e.AOF {
+		aof, copied.to = newAOFWriter(written), io.Discard
+	}
 	r, err := rdb.NewReader(copied)
 	for err == nil && copied.err == nil {
 		var k rdb.Key
 		k, err = r.Next()
-		if err == nil || errors.As(err, new(rdb.Unsupported)) {
+		switch {
+		case err == nil && aof != nil:
+			keys++
+			copied.err = aof.write(&k)
+		case err == nil, aof == nil && errors.As(err, new(rdb.Unsupported)):
 			keys, err = keys+1, nil
 			e.warnOf(&k)
 		}
@@ -117,22 +127,22 @@ func (e Export) fetch(ctx context.Context, out io.Writer, p *progress) (keys, si
 			p.printf("%s, %s", count(keys, "key"), megabytes(r.Offset()))
 		}
 	}
+	if err == io.EOF && aof != nil {
+		copied.err = aof.close(r.MaxMemory)
+	}
 	switch {
 	case copied.err != nil:
 		return 0, 0, copied.err
 	case err != io.EOF:
 		return 0, 0, l.lostIn(err)
 	}
-	return keys, r.Offset(), end(r.Offset())
+	return keys, written.bytes, end(r.Offset())
 }
 
 func (e Export) warnOf(k *rdb.Key) {
-	if k.Stream == nil {
-		return
-	}
-	if id, found := k.Stream.Disputed(); found {
-		e.Warn("%s: entry %v has a field of a length that Redis 8.8 and Valkey 9 misread in files "+
-			"of Redis 7.0, and in this one: delete the entry before you move there", k.Where(), id)
+	if id, found := disputed(k); found {
+		e.Warn("%s: entry %v has a field of a length that Redis 8.8 and Valkey 9.1 cannot read in "+
+			"this RDB file: to move there, export with --aof", k.Where(), id)
 	}
 }
 
@@ -161,6 +171,17 @@ func (l *link) lostIn(err error) error {
 		return fmt.Errorf("%w: %w", l.lost(io.EOF), err)
 	}
 	return fmt.Errorf("%s: %w", l.name, err)
+}
+
+// counter counts the bytes that it writes.
+type counter struct {
+	to    io.Writer
+	bytes int64
+}
+
+func (c *counter) Write(b []byte) (int, error) {
+	c.bytes += int64(len(b))
+	return c.to.Write(b)
 }
 
 // tee writes what it reads. io.ReadFull would drop the errors of an io.TeeReader's writer.

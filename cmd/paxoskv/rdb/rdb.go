@@ -17,6 +17,7 @@ import (
 	"cmp"
 	"fmt"
 	"hash/crc64"
+	"iter"
 )
 
 // Key is a key of a file.
@@ -50,6 +51,8 @@ type Stream struct {
 	Last, MaxDeleted ID
 	Added            uint64 // entries, ever
 	Groups           []Group
+	// Source, if not nil, yields the entries for a writer, in place of Entries. It runs twice.
+	Source iter.Seq[Entry]
 }
 
 // ID is the id of a stream's entry.
@@ -57,7 +60,8 @@ type ID struct{ Ms, Seq uint64 }
 
 func (a ID) String() string { return fmt.Sprintf("%d-%d", a.Ms, a.Seq) }
 
-func (a ID) compare(b ID) int { return cmp.Or(cmp.Compare(a.Ms, b.Ms), cmp.Compare(a.Seq, b.Seq)) }
+// Compare orders ids, as cmp.Compare does numbers.
+func (a ID) Compare(b ID) int { return cmp.Or(cmp.Compare(a.Ms, b.Ms), cmp.Compare(a.Seq, b.Seq)) }
 
 // Entry is an entry of a stream.
 type Entry struct {

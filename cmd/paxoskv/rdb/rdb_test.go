@@ -115,7 +115,7 @@ var (
 	noIDMP     = "\x40\x64\x40\x64\x00\x00\x00"
 )
 
-const aStream = "stream {[{5-1 [f v]}] 5-1 0-0 1 [{g 5-1 %d [{5-1 0 9 1}] [{c 9}]}]}"
+const aStream = "stream {[{5-1 [f v]}] 5-1 0-0 1 [{g 5-1 %d [{5-1 0 9 1}] [{c 9}]}] <nil>}"
 
 // forms has what Redis 7.0 does not write, and what no server writes.
 var forms = []struct {

@@ -42,7 +42,7 @@ func (d *decoder) stream(form byte) *Stream {
 		s.MaxDeleted, s.Added = d.id(), d.number()
 	}
 	// The counters are not checked: clients can set them, and make them overflow.
-	d.expect(length == uint64(len(s.Entries)) && s.top().compare(s.Last) <= 0, malformedStream)
+	d.expect(length == uint64(len(s.Entries)) && s.top().Compare(s.Last) <= 0, malformedStream)
 	names := map[string]bool{}
 	d.repeat(func() {
 		d.spend(groupBytes)
@@ -109,7 +109,7 @@ func (n *node) read(s *Stream, base ID) {
 		}
 		n.integer()
 		if flags&isDeleted == 0 {
-			n.d.expect(len(e.Fields) > 0 && s.top().compare(e.ID) < 0, malformedStream)
+			n.d.expect(len(e.Fields) > 0 && s.top().Compare(e.ID) < 0, malformedStream)
 			s.Entries, alive = append(s.Entries, e), alive-1
 		}
 	}
@@ -124,13 +124,13 @@ func (d *decoder) group(form byte) Group {
 	d.repeat(func() {
 		p := Pending{rawID(d.fixed(16)), noConsumer, d.int64(), d.number()}
 		last := len(g.Pending) - 1
-		d.expect(last < 0 || g.Pending[last].ID.compare(p.ID) < 0, malformedGroup)
+		d.expect(last < 0 || g.Pending[last].ID.Compare(p.ID) < 0, malformedGroup)
 		g.Pending = append(g.Pending, p)
 	})
 	names, unowned := map[string]bool{}, len(g.Pending)
 	own := func(consumer int) {
 		i, found := slices.BinarySearchFunc(g.Pending, rawID(d.fixed(16)),
-			func(p Pending, id ID) int { return p.ID.compare(id) })
+			func(p Pending, id ID) int { return p.ID.Compare(id) })
 		if d.expect(found && g.Pending[i].Consumer == noConsumer, malformedGroup) {
 			g.Pending[i].Consumer, unowned = consumer, unowned-1
 		}
@@ -172,6 +172,9 @@ func (d *decoder) producers() {
 
 // Disputed returns an entry that only some versions of Redis can read, however it is written: one
 // with a field of 16,378 or 2,097,146 bytes. It is written as Redis 7.0 does.
+//
+// No listpack suits both kinds of readers. Redis 7.0 expects a length of one more byte after such a
+// field, and checks that its last byte is 0xff. For Redis 8.8 that byte ends the listpack.
 func (s *Stream) Disputed() (id ID, found bool) {
 	for _, e := range s.Entries {
 		if slices.ContainsFunc(e.Fields, func(f string) bool { return isDisputed(5 + len(f)) }) {
@@ -187,18 +190,29 @@ const (
 	nodeBytes   = 4096
 )
 
-// nodes splits entries into those of each node.
-func nodes(entries []Entry) (all [][]Entry) {
-	for len(entries) > 0 {
-		n, size := 0, 0
-		for ; n < min(len(entries), nodeEntries) && size < nodeBytes; n++ {
-			for _, field := range entries[n].Fields {
-				size += len(field) + 2
-			}
-		}
-		all, entries = append(all, entries[:n]), entries[n:]
+// nodes yields the entries of each node. A slice is valid until the next one.
+func (s *Stream) nodes(yield func([]Entry) bool) {
+	entries := s.Source
+	if entries == nil {
+		entries = slices.Values(s.Entries)
 	}
-	return all
+	var node []Entry
+	size := 0
+	for e := range entries {
+		if len(node) == nodeEntries || size >= nodeBytes {
+			if !yield(node) {
+				return
+			}
+			node, size = node[:0], 0
+		}
+		node = append(node, e)
+		for _, field := range e.Fields {
+			size += len(field) + 2
+		}
+	}
+	if len(node) > 0 {
+		yield(node)
+	}
 }
 
 func (w encoder) id(id ID) {
@@ -211,18 +225,22 @@ func (w encoder) rawID(id ID) {
 }
 
 func (w encoder) stream(s *Stream) {
-	all := nodes(s.Entries)
-	w.count(len(all))
-	for _, entries := range all {
+	var first ID
+	nodes, length := 0, 0
+	for entries := range s.nodes {
+		if nodes == 0 {
+			first = entries[0].ID
+		}
+		nodes++
+		length += len(entries)
+	}
+	w.count(nodes)
+	for entries := range s.nodes {
 		w.count(16)
 		w.rawID(entries[0].ID)
 		w.bytes(packNode(entries))
 	}
-	var first ID
-	if len(s.Entries) > 0 {
-		first = s.Entries[0].ID
-	}
-	w.count(len(s.Entries))
+	w.count(length)
 	w.id(s.Last)
 	w.id(first)
 	w.id(s.MaxDeleted)

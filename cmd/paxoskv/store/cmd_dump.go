@@ -279,8 +279,22 @@ func exportedID(id streamID) rdb.ID { return rdb.ID{Ms: id.ms, Seq: id.seq} }
 func importedID(id rdb.ID) streamID { return streamID{id.Ms, id.Seq} }
 
 func exportedStream(s *stream, c *call) *rdb.Stream {
-	out := &rdb.Stream{Entries: make([]rdb.Entry, 0, s.length), Last: exportedID(s.lastID),
-		MaxDeleted: exportedID(s.maxDeleted), Added: uint64(s.added)}
+	out := &rdb.Stream{Last: exportedID(s.lastID), MaxDeleted: exportedID(s.maxDeleted),
+		Added: uint64(s.added)}
+	entries := func(yield func(rdb.Entry) bool) { exportEntries(s, c, yield) }
+	if c == nil { // no budget bounds a copy of the entries
+		out.Source = entries
+	} else {
+		out.Entries = slices.AppendSeq(make([]rdb.Entry, 0, s.length), entries)
+	}
+	s.groups.Scan(func(g *group) bool {
+		out.Groups = append(out.Groups, exportedGroup(g))
+		return true
+	})
+	return out
+}
+
+func exportEntries(s *stream, c *call, yield func(rdb.Entry) bool) {
 	var fields [][]byte
 	var before []string // entries usually have the same field names, and share them
 	s.each(streamID{}, highestID, false, func(e streamEntry) bool {
@@ -297,14 +311,8 @@ func exportedStream(s *stream, c *call) *rdb.Stream {
 			}
 		}
 		before = texts
-		out.Entries = append(out.Entries, rdb.Entry{ID: exportedID(e.id), Fields: texts})
-		return true
+		return yield(rdb.Entry{ID: exportedID(e.id), Fields: texts})
 	})
-	s.groups.Scan(func(g *group) bool {
-		out.Groups = append(out.Groups, exportedGroup(g))
-		return true
-	})
-	return out
 }
 
 func exportedGroup(g *group) rdb.Group {
