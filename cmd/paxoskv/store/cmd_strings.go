@@ -41,7 +41,6 @@ func (*text) len() int             { return 1 } // an empty string is not delete
 func (t *text) size() int          { return len(t.bytes) }
 func (t *text) clone() value       { return &text{bytes.Clone(t.bytes)} }
 func (t *text) save(w *encoder)    { w.bytes(t.bytes) }
-func loadText(d *decoder) value    { return newText(d.bytes()) }
 func newText(content []byte) *text { return &text{append([]byte{}, content...)} }
 func newEmptyText() *text          { return newText(nil) }
 

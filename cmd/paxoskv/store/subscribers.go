@@ -131,7 +131,7 @@ func (s *dataset) updateSubscribers(d *decoder) {
 			own.Topics += t.set(node, TopicCount{Topic: c.Topic})
 		}
 	}
-	for len(d.data) > 0 && next != 0 {
+	for d.hasMore() && next != 0 {
 		c := TopicCount{Topic{int(d.number()), string(d.bytes())}, int(d.number())}
 		own.Topics += t.set(node, c)
 	}
