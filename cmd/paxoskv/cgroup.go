@@ -17,11 +17,12 @@ var cgroupLimit = memlimit.FromCgroup
 // cgroupInterval is how often the limit is read again, since a container can be resized.
 const cgroupInterval = 2 * time.Second
 
-// The footprint is read again before it can have reached the limit at fastestGrowth, and at most
-// every minSampleInterval.
+// The footprint is read again before it can be halfway to killedPercent of the limit at
+// fastestGrowth, and at most every minSampleInterval.
 const (
+	killedPercent     = 95
 	fastestGrowth     = 1 << 20 // bytes a millisecond
-	minSampleInterval = 100 * time.Millisecond
+	minSampleInterval = 10 * time.Millisecond
 )
 
 // smallestCgroup holds a replica whose rings are full, beside a third of it in data.
@@ -35,11 +36,22 @@ func runInCgroup(ctx context.Context, o server.Options) error {
 
 // respectCgroup sets Go's soft memory limit to what the cgroup has left until ctx ends, unless
 // GOMEMLIMIT is set. All replicas hold the same data, so the kernel would kill them together.
+// Without a cgroup's limit, the machine's memory takes its place.
 func respectCgroup(ctx context.Context, maxMemory uint64, warn func(string, ...any)) {
 	limit, err := cgroupLimit()
-	if err != nil {
+	if err == nil {
+		warnOfLimit(limit, maxMemory, warn)
+	} else {
+		limit = uint64(server.ProcessMemory())
+	}
+	if os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
+	debug.SetMemoryLimit(readFootprint().softLimit(limit))
+	go followCgroup(ctx, limit)
+}
+
+func warnOfLimit(limit, maxMemory uint64, warn func(string, ...any)) {
 	if maxMemory > limit/2 {
 		warn("--max-memory is %d MB, and the memory limit of this process's cgroup is %d MB: "+
 			"a full store may be killed. Set it to a third of the limit, or raise the limit",
@@ -50,11 +62,6 @@ func respectCgroup(ctx context.Context, maxMemory uint64, warn func(string, ...a
 			"replica is down or catches up. Raise the limit to %d MB",
 			limit>>20, smallestCgroup>>20)
 	}
-	if os.Getenv("GOMEMLIMIT") != "" {
-		return
-	}
-	debug.SetMemoryLimit(readFootprint().softLimit(limit))
-	go followCgroup(ctx, limit)
 }
 
 // followCgroup adjusts the soft limit to the cgroup's limit and to the footprint, until ctx ends.
@@ -76,7 +83,8 @@ func followCgroup(ctx context.Context, limit uint64) {
 		if max(change, -change) > int64(limit/128) { // each change stops the world
 			debug.SetMemoryLimit(soft)
 		}
-		untilFull := time.Duration((soft-f.managed)/fastestGrowth) * time.Millisecond
+		free := int64(limit/100*killedPercent) - f.resident
+		untilFull := time.Duration(free/2/fastestGrowth) * time.Millisecond
 		pause = max(untilFull, minSampleInterval)
 	}
 }

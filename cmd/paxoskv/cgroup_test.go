@@ -28,7 +28,7 @@ func TestCgroupLimit(t *testing.T) {
 		limits           bool
 		warning          string
 	}{
-		{0, 30 * gb, "", false, ""},
+		{0, 30 * gb, "", true, ""},
 		{20 * gb, 10 * gb, "", true, ""},
 		{20 * gb, 11 * gb, "", true, "--max-memory is 11264 MB"},
 		{20 * gb, 11 * gb, "off", false, "cgroup is 20480 MB"},

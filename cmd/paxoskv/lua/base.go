@@ -242,6 +242,7 @@ func (r *Run) address(v Value) string {
 		n = len(r.names) + 1
 		r.names[v] = n
 		r.Spend(40)
+		r.Allocate(PairBytes)
 	}
 	return fmt.Sprintf("0x%012x", 16*n)
 }
@@ -290,6 +291,8 @@ func (c Call) load(source, name string) []Value {
 	if isLong && c.Level >= feature.LuaCosts {
 		name = name[:maxChunkName]
 	}
+	c.retain(codeBytes*min(len(source), maxText) + len(name))
+	c.Allocate(ParserBytes(len(source)))
 	f, err := c.env.Compile(source, name)
 	if err != nil {
 		return c.all(nil, err.Error())

@@ -173,7 +173,8 @@ func (c *compiler) function(e *ast.FunctionExpr) expression {
 		}
 	}
 	return func(f *frame) Value {
-		f.spendBytes(48 + 8*len(from))
+		f.spendBytes(closureBytes + 8*len(from))
+		f.Allocate(SlotBytes * len(from))
 		fn := &Function{body: b, outer: make([]*cell, len(from))}
 		for i, slot := range from {
 			if slot >= 0 {

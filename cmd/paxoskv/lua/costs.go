@@ -28,7 +28,11 @@ func (r *Run) charge(steps int) {
 
 func (r *Run) chargeScan(bytes int)  { r.charge(bytes / scannedPerStep) }
 func (r *Run) chargeParse(bytes int) { r.charge(bytes / parsedPerStep) }
-func (r *Run) chargeWrite(bytes int) { r.charge(bytes / writtenPerStep) }
+
+func (r *Run) chargeWrite(bytes int) {
+	r.charge(bytes / writtenPerStep)
+	r.Allocate(bytes)
+}
 
 // chargeValues pays for going through a list of arguments, results or variables.
 func (r *Run) chargeValues(n int) {

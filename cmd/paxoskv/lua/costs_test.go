@@ -170,11 +170,15 @@ const (
 // measurement, so one good attempt is enough.
 func (c *costly) check(name string, f *Function, steps int) (w work) {
 	var loops float64
+	maxBytes, maxLarge := float64(maxBytesPerStep), float64(maxLargePerStep)
+	if c.run.Level >= feature.ExactCosts { // the census bounds the memory, and a copy is cheap
+		maxBytes, maxLarge = 2*scannedPerStep, 2*scannedPerStep
+	}
 	for range 20 {
 		w = c.measure(f, steps)
 		loop := c.measure(c.emptyLoop, 10_000)
 		loops = w.cpuNs / loop.cpuNs * loop.steps
-		if w.allocated <= maxBytesPerStep*w.steps && w.inLarge <= maxLargePerStep*w.steps &&
+		if w.allocated <= maxBytes*w.steps && w.inLarge <= maxLarge*w.steps &&
 			loops <= maxLoopsPerStep*w.steps {
 			return w
 		}
@@ -202,7 +206,7 @@ func TestLongWorkIsPaidFor(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // measure collects between scripts
-	c := newCostly(t, feature.LuaCosts, large)
+	c := newCostly(t, feature.Highest, large)
 	for _, operation := range c.operations {
 		steps := 300_000
 		if strings.Contains(operation, "$source") {
@@ -264,7 +268,7 @@ func TestMemoryIsPaidFor(t *testing.T) {
 // TestStepsOfEachLevel pins the costs of operations, which are fixed for each feature level. The
 // checksums may only change together with testdata/costs.txt.
 func TestStepsOfEachLevel(t *testing.T) {
-	for level, want := range map[uint32]uint32{3: 0x7f5b6f4a, 4: 0x8dbf4b5a} {
+	for level, want := range map[uint32]uint32{3: 0x7f5b6f4a, 4: 0x8dbf4b5a, 10: 0x118050f5} {
 		c, sum := newCostly(t, level, small), fnv.New32()
 		for _, operation := range c.operations {
 			c.each(operation, 20, func(_ string, f *Function) {

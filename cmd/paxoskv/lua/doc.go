@@ -6,9 +6,9 @@
 //  1. An Environment has the globals that all scripts share. No script can change them.
 //  2. Environment.Compile parses a source with gopher-lua's parser (compile.go), and compiles each
 //     node to a Go closure (statements.go, expressions.go).
-//  3. Run.Do calls the Function with a budget of steps (run.go). Everything that takes time or
-//     memory is charged, also in the libraries (costs.go). A script that runs out of steps fails
-//     with an error that it cannot catch.
+//  3. Run.Do calls the Function with a budget of steps (run.go). Everything that takes time is
+//     charged, also in the libraries (costs.go), and the memory of its values is counted
+//     (memory.go). A script that runs out of either fails with an error that it cannot catch.
 //  4. Errors are Go panics that pcall or Run.Do recover.
 //
 // Nothing depends on a clock, an address, Go's map order or the CPU (floats.go). Tables keep

@@ -103,7 +103,7 @@ func (c *compiler) site(node ast.Expr) *site {
 func (c *compiler) field(n *ast.AttrGetExpr) expression {
 	object, key, at := c.value(n.Object), c.value(n.Key), c.site(n.Object)
 	return func(f *frame) Value {
-		o, k := object(f), key(f)
+		o, k := f.both(object, key)
 		if t, ok := o.(*Table); ok {
 			if v := f.get(t, k); v != nil {
 				return v
@@ -167,6 +167,7 @@ func (c *compiler) call(n *ast.FuncCallExpr) expressions {
 	return func(f *frame) []Value {
 		free := f.free
 		fn := function(f)
+		f.keep(fn)
 		values := args(f)
 		f.site = at
 		results := f.call(fn, values)
@@ -177,12 +178,13 @@ func (c *compiler) call(n *ast.FuncCallExpr) expressions {
 
 func (c *compiler) method(n *ast.FuncCallExpr) expressions {
 	object, from := c.value(n.Receiver), c.site(n.Receiver)
-	args := c.values(func(f *frame) Value { return f.self }, n.Args)
+	args := c.values((*frame).takeSelf, n.Args)
 	at := &site{line: n.Line(), kind: "method", name: n.Method}
 	return func(f *frame) []Value {
 		free := f.free
 		self := object(f)
 		function := f.index(from, self, n.Method)
+		f.keep(function)
 		f.self = self
 		values := args(f)
 		f.site = at
@@ -190,6 +192,13 @@ func (c *compiler) method(n *ast.FuncCallExpr) expressions {
 		f.free = free
 		return results
 	}
+}
+
+// takeSelf returns the receiver of a method call. The frame forgets it, as no census looks there.
+func (f *frame) takeSelf() Value {
+	self := f.self
+	f.self = nil
+	return self
 }
 
 func (c *compiler) table(n *ast.TableExpr) expression {
@@ -206,24 +215,26 @@ func (c *compiler) table(n *ast.TableExpr) expression {
 	}
 	values := c.values(nil, items)
 	return func(f *frame) Value {
-		f.spendBytes(96 + 32*len(fields))
+		f.spendBytes(TableBytes + 32*len(fields))
 		if len(fields) > linear {
 			f.charge(32 * len(fields)) // for the map
 		}
-		t := new(Table)
+		f.Allocate((PairBytes - 32) * len(fields))
+		t, free := new(Table), f.free
+		f.keep(t)
 		for _, field := range fields {
 			key := field.key(f)
 			f.site = at
 			f.checkKey(key)
-			f.set(t, key, field.value(f))
+			f.set(t, key, f.after(key, field.value))
 		}
 		if len(items) > 0 {
-			free := f.free
 			all := values(f)
-			f.spendBytes(16 * len(all))
+			f.Spend(1 + 4*len(all))
 			t.fill(all)
-			f.free = free
+			f.Allocate(SlotBytes * len(all))
 		}
+		f.free = free
 		return t
 	}
 }
@@ -235,7 +246,10 @@ func (c *compiler) assignment(n *ast.AssignStmt) statement {
 		value := c.value(n.Rhs[0])
 		return func(f *frame) signal {
 			o, k := prepare(f)
-			store(f, o, k, value(f))
+			free := f.free
+			f.keep(o)
+			store(f, o, k, f.after(k, value))
+			f.free = free
 			return next
 		}
 	}
@@ -268,7 +282,7 @@ func (c *compiler) target(node ast.Expr) (prepare func(*frame) (o, k Value),
 	store func(f *frame, o, k, v Value)) {
 	if n, ok := node.(*ast.AttrGetExpr); ok {
 		object, key, at := c.value(n.Object), c.value(n.Key), c.site(n.Object)
-		return func(f *frame) (o, k Value) { return object(f), key(f) },
+		return func(f *frame) (o, k Value) { return f.both(object, key) },
 			func(f *frame, o, k, v Value) { f.setIndex(at, o, k, v) }
 	}
 	n := node.(*ast.IdentExpr)

@@ -81,6 +81,7 @@ func jsonEncode(c Call) []Value {
 
 func (w *jsonWriter) value(v Value, depth int) {
 	w.Spend(4)
+	w.Allocate(16) // a number or a keyword, and punctuation
 	switch v := v.(type) {
 	case nil, Null:
 		w.out = append(w.out, "null"...)
@@ -196,6 +197,7 @@ func (w *jsonWriter) string(s string) {
 			w.out = append(w.out, '\\', escapeLetters[place])
 		} else {
 			w.charge(8)
+			w.Allocate(2 * len(`\u0000`))
 			w.out = fmt.Appendf(w.out, "\\u%04x", s[i])
 		}
 		s = s[i+1:]
@@ -296,6 +298,7 @@ func (r *jsonReader) array() Value {
 	}
 	for ; ; r.advance() {
 		r.Spend(4)
+		r.Allocate(SlotBytes)
 		t.array = append(t.array, r.read())
 		r.advance()
 		if r.kind == "T_ARR_END" {

@@ -114,12 +114,16 @@ func (r *Run) setRaw(level int, t *Table, key, value Value) {
 
 // put assigns and charges for it. A new key costs the most.
 func (r *Run) put(t *Table, key, value Value) {
-	size := len(t.pairs)
+	size, length := len(t.pairs), len(t.array)
 	r.set(t, key, value)
 	if len(t.pairs) > size {
 		r.Spend(40)
-	} else {
-		r.Spend(4)
+		r.Allocate(PairBytes)
+		return
+	}
+	r.Spend(4)
+	if len(t.array) > length {
+		r.Allocate(SlotBytes * (len(t.array) - length))
 	}
 }
 

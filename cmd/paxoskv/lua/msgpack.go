@@ -140,6 +140,7 @@ func (c Call) unpackMany(limit, offset int) (results []Value, end int) {
 		if len(results) >= c.resultLimit(1) {
 			c.Fail("too many results to unpack")
 		}
+		r.Allocate(SlotBytes)
 		results = append(results, r.value())
 	}
 	return results, len(c.string(1)) - len(r.data)
@@ -180,7 +181,7 @@ func (r *msgpackReader) value() Value {
 	case code < 0xa0:
 		return r.table(int(code&15), false)
 	case code < 0xc0:
-		return r.take(int(code & 31))
+		return r.detach(r.take(int(code & 31)))
 	}
 	switch code {
 	case 0xc0:
@@ -198,7 +199,7 @@ func (r *msgpackReader) value() Value {
 		unused := 64 - 8*size
 		return number(float64(int64(r.integer(size)<<unused) >> unused))
 	case 0xd9, 0xda, 0xdb:
-		return r.take(int(r.integer(1 << (code - 0xd9))))
+		return r.detach(r.take(int(r.integer(1 << (code - 0xd9)))))
 	case 0xdc, 0xdd:
 		return r.table(int(r.integer(2<<(code-0xdc))), false)
 	case 0xde, 0xdf:

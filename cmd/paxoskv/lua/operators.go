@@ -76,7 +76,7 @@ func (c *compiler) arithmetic(operator string, lhs, rhs ast.Expr) expression {
 		x := left(f)
 		y := x
 		if !unary {
-			y = right(f)
+			y = f.after(x, right)
 		}
 		a, ok := x.(float64)
 		b, too := y.(float64)
@@ -142,7 +142,7 @@ func (f *frame) join(operands []Value, sites []*site) Value {
 			start--
 		}
 		if end-start > 1 {
-			f.spendBytes(size)
+			f.spendCopy(size)
 			var b strings.Builder
 			b.Grow(size)
 			for _, s := range operands[start:end] {
@@ -170,21 +170,27 @@ func (c *compiler) comparison(n *ast.RelationalOpExpr) expression {
 	left, right, at := c.value(n.Lhs), c.value(n.Rhs), &site{line: n.Line()}
 	switch n.Operator {
 	case "==":
-		return func(f *frame) Value { return f.equal(left(f), right(f)) }
+		return func(f *frame) Value { return f.equal(f.both(left, right)) }
 	case "~=":
-		return func(f *frame) Value { return !f.equal(left(f), right(f)) }
+		return func(f *frame) Value { return !f.equal(f.both(left, right)) }
 	case "<":
-		return func(f *frame) Value { return f.less(at, left(f), right(f)) }
+		return func(f *frame) Value {
+			x, y := f.both(left, right)
+			return f.less(at, x, y)
+		}
 	case "<=":
-		return func(f *frame) Value { return f.lessOrEqual(at, left(f), right(f)) }
+		return func(f *frame) Value {
+			x, y := f.both(left, right)
+			return f.lessOrEqual(at, x, y)
+		}
 	case ">":
 		return func(f *frame) Value {
-			x, y := left(f), right(f)
+			x, y := f.both(left, right)
 			return f.less(at, y, x)
 		}
 	}
 	return func(f *frame) Value {
-		x, y := left(f), right(f)
+		x, y := f.both(left, right)
 		return f.lessOrEqual(at, y, x)
 	}
 }

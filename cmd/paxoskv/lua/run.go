@@ -2,6 +2,7 @@ package lua
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"strconv"
 
@@ -16,7 +17,12 @@ type Run struct {
 	Random func() *rand.Rand
 	// Level is the store's feature level. A script's behaviour must not change within a level.
 	Level uint32
+	// MaxBytes limits the memory of the script's values, from feature level 10 on. 0: the default.
+	MaxBytes int
+	// Recent is a cache of strings for the host. A census empties it.
+	Recent [8]string
 
+	heap
 	env     *Environment
 	left    int     // steps; fewer than 0: the script ends
 	stack   int     // bytes of the Go stack and of slots in use, roughly
@@ -25,6 +31,7 @@ type Run struct {
 	minFree int     // low watermark of len(free)
 	frame   *frame  // of the Lua function that runs; nil: a native function called this one
 	spare   *frame  // for the next call
+	top     *frame  // the innermost one, also while a native function has called another one
 
 	names  map[Value]int // numbers of objects that were printed
 	json   jsonOptions
@@ -43,6 +50,11 @@ type frame struct {
 	body    *body
 	site    *site // source position being executed
 	caller  *frame
+
+	// For the census:
+	function *Function
+	args     []Value
+	below    *frame // see Run.top
 }
 
 // site is a source position, with the name that is called or used there.
@@ -82,20 +94,21 @@ func (e *Error) Error() string {
 func (e *Error) CutOff() bool { return e.final }
 
 // Do calls a function and passes its results to use, which may also spend steps and raise errors.
-// Both share the budget steps. A step is a few nanoseconds, or 4 bytes.
+// Both share the budget steps. A step is a few nanoseconds.
 func (r *Run) Do(f *Function, steps int, use func(results []Value)) (err *Error) {
 	free := r.free
 	if free == nil {
-		free = make([]Value, chunkValues)
+		free = newChunk(chunkValues, nil)
 	}
 	*r = Run{Host: r.Host, Random: r.Random, Level: r.Level, env: r.env, left: steps, free: free,
-		minFree: len(free), json: newJSON()}
+		minFree: len(free), json: newJSON(), MaxBytes: r.MaxBytes, heap: r.newHeap()}
 	defer func() {
 		if p := recover(); p != nil {
 			err = r.caught(p)
 		}
 		clear(free[:len(free)-r.minFree])
-		r.free, r.frame, r.spare = free, nil, nil
+		*r = Run{Host: r.Host, Random: r.Random, Level: r.Level, MaxBytes: r.MaxBytes, env: r.env,
+			left: r.left, free: free}
 	}()
 	use(r.call(f, nil))
 	return nil
@@ -117,17 +130,41 @@ func (r *Run) Spend(steps int) {
 	r.left -= steps
 	if r.left < 0 || steps < 0 {
 		r.left = -1
-		e := r.error(1, "the script ran for too long")
-		e.final = true
-		panic(e)
+		r.abort("the script ran for too long")
 	}
+}
+
+// abort ends the script with an error that it cannot catch.
+func (r *Run) abort(text string) {
+	r.censusAt = math.MaxInt // the text needs memory too
+	e := r.error(1, text)
+	e.final = true
+	panic(e)
 }
 
 // Left returns the script's remaining steps, also after it has ended, or -1 if it ran out.
 func (r *Run) Left() int { return r.left }
 
 // spendBytes charges for allocating n bytes.
-func (r *Run) spendBytes(n int) { r.Spend(1 + n/4) }
+func (r *Run) spendBytes(n int) {
+	r.Spend(1 + n/4)
+	r.Allocate(n)
+}
+
+// spendCopy charges for a new string of n bytes that is copied from others.
+func (r *Run) spendCopy(n int) {
+	r.Spend(1 + CopySteps(r.Level, n))
+	r.Allocate(n)
+}
+
+// CopySteps returns the cost of copying n bytes into a new string. Below feature level 10 the steps
+// are the only limit on memory.
+func CopySteps(level uint32, n int) int {
+	if level < feature.ExactCosts {
+		return n / 4
+	}
+	return n / scannedPerStep
+}
 
 // take allocates n values, valid until the caller restores r.free. They are not cleared, since they
 // may hold the results of the last call.
@@ -135,7 +172,8 @@ func (r *Run) take(n int) []Value {
 	if n > len(r.free) {
 		r.Spend(chunkValues)
 		r.chargeValues(n)
-		r.free, r.minFree = make([]Value, max(n, chunkValues)), 0
+		r.Allocate(SlotBytes * max(n, chunkValues))
+		r.free, r.minFree = newChunk(max(n, chunkValues), chunkOf(r.free)), 0
 	}
 	values := r.free[:n:n]
 	r.free = r.free[n:]
@@ -172,8 +210,11 @@ func (r *Run) call(v Value, args []Value) []Value {
 	case f.native != nil:
 		r.chargeValues(len(args))
 		free := r.free
+		building, isNative := r.building, r.isNative
+		r.isNative = true
 		results := f.native(Call{r, args})
 		r.free = free
+		r.building, r.isNative = building, isNative
 		return results
 	}
 	return r.enter(f, args)
@@ -188,6 +229,8 @@ func (r *Run) enter(fn *Function, args []Value) []Value {
 	}
 	r.chargeValues(b.slots/8 + len(b.parameters)/2)
 	r.stack += size
+	isNative := r.isNative
+	r.isNative = false
 	f := r.spare
 	if f == nil {
 		f = new(frame)
@@ -198,7 +241,8 @@ func (r *Run) enter(fn *Function, args []Value) []Value {
 	slots := r.take(b.slots)
 	n := copy(slots, args[:min(len(args), len(b.parameters))])
 	clear(slots[n:])
-	*f = frame{Run: r, slots: slots, outer: fn.outer, body: b, caller: r.frame}
+	*f = frame{Run: r, slots: slots, outer: fn.outer, body: b, caller: r.frame, function: fn,
+		args: args, below: r.top}
 	if b.rest && len(args) > n {
 		f.rest = args[n:]
 	}
@@ -207,8 +251,13 @@ func (r *Run) enter(fn *Function, args []Value) []Value {
 			p.set(f, slots[p.slot])
 		}
 	}
-	r.frame = f
+	r.frame, r.top = f, f
+	if r.stack > r.deepest {
+		r.retain(stackCopies * (r.stack - r.deepest))
+		r.deepest = r.stack
+	}
 	b.run(f)
+	r.top, r.isNative = f.below, isNative
 	results := f.results
 	r.frame, r.free = f.caller, free
 	r.stack -= size
@@ -219,6 +268,8 @@ func (r *Run) enter(fn *Function, args []Value) []Value {
 // protect calls a function and returns the error that it raised, if any.
 func (r *Run) protect(fn Value, args []Value) (results []Value, err *Error) {
 	stack, depth, free, frame := r.stack, r.depth, r.free, r.frame
+	top, building := r.top, r.building
+	isNative := r.isNative
 	defer func() {
 		if p := recover(); p != nil {
 			e, ok := p.(*Error)
@@ -227,6 +278,8 @@ func (r *Run) protect(fn Value, args []Value) (results []Value, err *Error) {
 			}
 			r.Spend(100 + (r.stack-stack)/100) // unwinding takes its time
 			r.stack, r.depth, r.free, r.frame = stack, depth, free, frame
+			r.top, r.building = top, building
+			r.isNative = isNative
 			results, err = nil, e
 		}
 	}()

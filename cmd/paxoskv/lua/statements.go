@@ -169,7 +169,11 @@ func (c *compiler) count(n *ast.NumberForStmt) statement {
 	variable := c.declare(n.Name)
 	run := c.block(n.Stmts)
 	return func(f *frame) signal {
-		a, b, d := first(f), limit(f), step(f)
+		free := f.free
+		a, b := f.both(first, limit)
+		f.keep(a)
+		d := f.after(b, step)
+		f.free = free
 		i, end, by := f.bound(at, a, "initial value"), f.bound(at, b, "limit"), f.bound(at, d, "step")
 		for ; by > 0 && i <= end || by <= 0 && i >= end; i += by {
 			variable.set(f, number(i))
@@ -199,11 +203,7 @@ func (c *compiler) iterate(n *ast.GenericForStmt) statement {
 		variables[i] = c.declare(name)
 	}
 	run := c.block(n.Stmts)
-	return func(f *frame) signal {
-		var start [3]Value // iterator function, state and control variable
-		free := f.free
-		copy(start[:], values(f))
-		f.free = free
+	loop := func(f *frame, start []Value) signal {
 		for {
 			f.site = at
 			results := f.call(start[0], start[1:])
@@ -223,6 +223,17 @@ func (c *compiler) iterate(n *ast.GenericForStmt) statement {
 				return s.afterLoop()
 			}
 		}
+	}
+	return func(f *frame) signal {
+		var start [3]Value // iterator function, state and control variable
+		free := f.free
+		copy(start[:], values(f))
+		f.free = free
+		f.keep(start[0])
+		f.keep(start[1])
+		s := loop(f, start[:])
+		f.free = free
+		return s
 	}
 }
 

@@ -218,11 +218,11 @@ func structUnpack(c Call) []Value {
 				c.chargeScan(len(data) - at)
 				c.Fail("unfinished string in data")
 			}
-			c.spendBytes(end)
-			values = append(values, data[at:at+end])
+			c.Spend(1 + end/4)
+			values = append(values, c.detach(data[at:at+end]))
 			at += end + 1
 		case 'c':
-			values = append(values, part)
+			values = append(values, c.detach(part))
 		default:
 			values = append(values, f.read(next.letter, part))
 		}

@@ -13,8 +13,9 @@ type Table struct {
 	gone   int // pairs without a value
 	meta   *Table
 
-	keySteps int32 // what it costs to hash the keys of all pairs
-	readonly bool  // for scripts
+	keySteps int32  // what it costs to hash the keys of all pairs
+	readonly bool   // for scripts
+	mark     uint16 // of the last census
 }
 
 // pair is a key and its value. A removed pair stays as a tombstone for running iterations.

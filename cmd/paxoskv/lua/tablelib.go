@@ -100,6 +100,7 @@ func tableInsert(c Call) []Value {
 	}
 	if place >= 1 && place < end && value != nil {
 		c.Spend(6 + (end-place)/8)
+		c.Allocate(SlotBytes)
 		t.array = slices.Insert(t.array, place-1, value)
 		t.forget(end)
 		t.gather()

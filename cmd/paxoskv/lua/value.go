@@ -17,6 +17,7 @@ type Function struct {
 	native Native
 	body   *body
 	outer  []*cell // the variables of surrounding functions that it uses
+	mark   uint16  // of the last census
 }
 
 // Native is a function written in Go. It may not keep the slice of its arguments. Its caller reads

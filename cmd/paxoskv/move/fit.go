@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/cmd/paxoskv/rdb"
 	"wirepaxos/cmd/paxoskv/store"
 	"wirepaxos/paxos/replica"
@@ -35,7 +36,7 @@ const (
 	forceScript = "#!lua flags=allow-oom\nreturn redis.pcall(unpack(ARGV))"
 	// maxForced is how many arguments it takes.
 	maxForced = 7900
-	// maxOvershoot is the most that a command, script or transaction adds to a store.
+	// maxOvershoot is the most that a command, script or transaction has ever added to a store.
 	maxOvershoot = 640 << 20
 )
 
@@ -64,6 +65,31 @@ func (i *importer) weigh(k *rdb.Key) error {
 	i.need, i.last = i.need+int64(size), int64(min(size, i.maxCommand))
 	if k.Deadline != 0 && k.Deadline <= time.Now().UnixMilli() {
 		i.stale += int64(size)
+	}
+	return nil
+}
+
+// isSized reports whether maxmemory bounds the store's commands.
+func (i *importer) isSized() bool { return i.limit > 0 && i.level >= feature.SizedBudget }
+
+// restoreCopies is about how many times its payload the budget charges for a RESTORE.
+const restoreCopies = 3
+
+// checkBudget fails in the validation pass if the store's memory budget would refuse a key, which
+// has been weighed. payload is the size of its first RESTORE.
+func (i *importer) checkBudget(k *rdb.Key, payload int) error {
+	if !i.checking || !i.isSized() {
+		return nil
+	}
+	used := int(i.need) - len(k.Text)
+	if i.Add {
+		used += int(i.used)
+	}
+	need := max(len(k.Text)+2*chunkBytes, restoreCopies*payload)
+	if budget := store.MemoryBudget(uint64(i.limit), used); need > budget {
+		return fmt.Errorf("%s needs %s at once, and the store's maxmemory of %s leaves a command "+
+			"%s: raise that, with --max-memory or CONFIG SET", k.Where(), megabytes(int64(need)),
+			megabytes(i.limit), megabytes(int64(budget)))
 	}
 	return nil
 }
@@ -99,6 +125,9 @@ func (i *importer) admit(mayExceed bool) error {
 		allowed = max(allowed, i.used)
 		if 0 < i.backupOf && i.backupOf <= i.limit {
 			allowed = max(allowed, i.limit+maxOvershoot)
+		}
+		if i.isSized() {
+			allowed = min(allowed, int64(store.MaxDataBytes(uint64(i.limit))))
 		}
 	}
 	if i.need > allowed {

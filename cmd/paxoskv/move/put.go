@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"time"
 
@@ -73,6 +72,9 @@ func (i *importer) put(k *rdb.Key) error {
 	i.warnOfHyperLogLog(k, string(k.Text[:min(len(k.Text), hyperLogLogHeader)]))
 	first, more := split(k.Name, k.Value)
 	restore := []string{"RESTORE", k.Name, "0", string(rdb.Dump(&first)), "REPLACE", "ABSTTL"}
+	if err := i.checkBudget(k, len(restore[3])); err != nil {
+		return i.skipKey(k, err)
+	}
 	switch {
 	case k.Deadline == 0:
 	case len(more) == 0:
@@ -107,8 +109,11 @@ func split(key string, v rdb.Value) (first rdb.Value, more [][]string) {
 	switch v.Kind {
 	case "string":
 		n := min(len(v.Text), chunkBytes)
-		for chunk := range slices.Chunk(v.Text[n:], chunkBytes) {
-			more = append(more, []string{"APPEND", key, string(chunk)})
+		// The end goes first, so the store allocates the string once.
+		for to := len(v.Text); to > n; to -= chunkBytes {
+			from := max(to-chunkBytes, n)
+			part := string(v.Text[from:to])
+			more = append(more, []string{"SETRANGE", key, strconv.Itoa(from), part})
 		}
 		v.Text = v.Text[:n]
 		return v, more

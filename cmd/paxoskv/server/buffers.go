@@ -21,7 +21,7 @@ type buffers struct {
 	output atomic.Int64 // in all outboxes; a message for several clients counts once
 
 	limit         atomic.Int64  // maxmemory-clients in bytes; 0: none
-	processMemory atomic.Int64  // see readProcessMemory
+	processMemory atomic.Int64  // see ProcessMemory
 	maxMemory     atomic.Int64  // the store's limit, as last seen
 	futile        atomic.Int64  // up to this total, shed has just found nobody to close
 	exceeded      chan struct{} // wakes watchClients
@@ -52,8 +52,8 @@ func (m *recentMax) load() int64 { return max(m.current.Load(), m.previous.Load(
 // cgroupMemory returns the memory limit of the process's cgroup, or an error if it has none.
 var cgroupMemory = memlimit.FromCgroup
 
-// readProcessMemory returns the memory of the machine, or the cgroup's limit if that is lower.
-func readProcessMemory() int64 {
+// ProcessMemory returns the memory of the machine, or the cgroup's limit if that is lower.
+func ProcessMemory() int64 {
 	var machine unix.Sysinfo_t
 	_ = unix.Sysinfo(&machine) // it fails only for a wrong address
 	bytes := uint64(machine.Totalram) * uint64(machine.Unit)
@@ -177,6 +177,7 @@ const (
 	overOutput
 	overSoftOutput
 	overNoAuth
+	overMatching
 )
 
 // eviction says which limit a client has exceeded.
@@ -202,6 +203,12 @@ func (c *conn) logEviction() {
 	if why == nil {
 		return
 	}
+	const closed = "closed client id=%d addr=%v name=%.128s: %s"
+	if why.reason == overMatching {
+		c.server.Warn(closed, c.id, c.RemoteAddr(), c.info.name, "one of its patterns takes too "+
+			"long to match: subscribe to fewer patterns, or to patterns with a literal prefix")
+		return
+	}
 	format := [...]string{
 		overTotal: "it is the largest with %s, and all clients together exceed " +
 			"--maxmemory-clients (%s)",
@@ -211,7 +218,7 @@ func (c *conn) logEviction() {
 			"--client-output-buffer-limit (%s) for too long",
 		overNoAuth: "its %s of unread output exceed the limit without a password (%s)",
 	}[why.reason]
-	c.server.Warn("closed client id=%d addr=%v name=%.128s: %s", c.id, c.RemoteAddr(), c.info.name,
+	c.server.Warn(closed, c.id, c.RemoteAddr(), c.info.name,
 		fmt.Sprintf(format, human(why.bytes), human(int(why.limit))))
 }
 
@@ -232,7 +239,7 @@ func (s *Server) watchClients() {
 		case <-b.exceeded:
 		case <-ticks:
 			if n++; n%clientsPeriod == 0 {
-				b.processMemory.Store(readProcessMemory())
+				b.processMemory.Store(ProcessMemory())
 				b.maxInput.rotate()
 				b.maxOutput.rotate()
 			}

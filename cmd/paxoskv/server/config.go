@@ -26,16 +26,18 @@ func (s *Server) settings() [][2]string {
 	if s.read(get) != nil {
 		s.replica.Peek(get)
 	}
+	maxMemory := changed.MaxMemory(s.MaxMemory)
+	s.buffers.maxMemory.Store(int64(maxMemory))
 	return append([][2]string{
 		{"appendonly", "yes"}, // redis-benchmark shows it
 		{"bind", s.Address},
 		{"cluster-enabled", "no"},
 		{"databases", strconv.Itoa(store.Databases)},
-		{"maxmemory", strconv.FormatUint(changed.MaxMemory(s.MaxMemory), 10)},
+		{"maxmemory", strconv.FormatUint(maxMemory, 10)},
 		{"maxmemory-policy", "noeviction"},
 		{"notify-keyspace-events", changed.Events.String()},
 		{"port", s.port()},
-		{"proto-max-bulk-len", strconv.Itoa(maxFrame)},
+		{"proto-max-bulk-len", strconv.Itoa(maxCommandSize(int64(maxMemory), 0))},
 		{"save", ""},
 	}, s.limitSettings()...)
 }

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/tidwall/btree"
-
 	"wirepaxos/cmd/paxoskv/store"
 )
 
@@ -27,17 +25,13 @@ func (s *subscriptions) subscribed() int {
 
 // hub indexes this replica's subscribers. Its mutex also guards their conn.protocol.
 type hub struct {
-	mu    sync.Mutex
-	names [3]map[string]map[*conn]struct{}
-	// patterns indexes names[pattern] by store.LiteralPrefix, so that publish visits only the
-	// patterns whose literal prefix matches the channel.
-	patterns [maxIndexedPrefix + 1]btree.Set[string]
+	mu       sync.Mutex
+	names    [3]map[string]map[*conn]struct{}
+	patterns patternIndex // of names[pattern]
 
 	uncounted map[store.Topic]int // keys whose counts in the store are outdated: see takeCounts
 	changed   chan struct{}       // signalled when it gets one
 }
-
-const maxIndexedPrefix = store.MaxIndexedPrefix
 
 // subscriptionSize is the memory overhead of a subscription.
 const subscriptionSize = 256
@@ -49,9 +43,9 @@ func (h *hub) add(c *conn, kind int, name string) {
 	}
 	if h.names[kind][name] == nil {
 		h.names[kind][name] = map[*conn]struct{}{}
-		if kind == pattern {
-			h.patterns[store.LiteralPrefix(name)].Insert(name)
-		}
+	}
+	if kind == pattern {
+		h.patterns.add(name)
 	}
 	h.names[kind][name][c] = struct{}{}
 	c.outbox.hold()
@@ -63,7 +57,7 @@ func (h *hub) remove(c *conn, kind int, name string) {
 	if len(h.names[kind][name]) == 0 {
 		delete(h.names[kind], name)
 		if kind == pattern {
-			h.patterns[store.LiteralPrefix(name)].Delete(name)
+			h.patterns.remove(name)
 		}
 	}
 }
@@ -88,15 +82,19 @@ func (h *hub) deliver(kind int, channel, message []byte, k *cork, catchAll bool)
 	if kind != ordinary || len(h.names[pattern]) == 0 {
 		return receivers
 	}
-	start := string(channel[:min(len(channel), maxIndexedPrefix)])
-	for n := range len(start) + 1 {
-		h.patterns[n].Ascend(start[:n], func(name string) bool {
-			if (catchAll || name != "*") && store.Match([]byte(name), channel) {
-				receivers += len(h.names[pattern][name])
-				h.send(h.names[pattern][name], k, "pmessage", []byte(name), channel, message)
-			}
-			return name[:n] == start[:n]
-		})
+	if k != nil {
+		h.patterns.enter(k.entries)
+	}
+	dropped := h.patterns.each(channel, func(name string) {
+		if catchAll || name != "*" {
+			receivers += len(h.names[pattern][name])
+			h.send(h.names[pattern][name], k, "pmessage", []byte(name), channel, message)
+		}
+	})
+	for _, name := range dropped {
+		for c := range h.names[pattern][name] {
+			c.evict(eviction{reason: overMatching})
+		}
 	}
 	return receivers
 }

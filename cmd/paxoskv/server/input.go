@@ -34,6 +34,7 @@ type input struct {
 	from          io.Reader
 	authenticated bool
 
+	maxMemory  *atomic.Int64 // of the store; may be nil
 	count      *atomic.Int64 // counts bytes read; may be nil
 	resized    func()        // called when buffer changes size; may be nil
 	buffer     []byte
@@ -47,6 +48,7 @@ type input struct {
 	checked  int  // bytes validated; may exceed the bytes received while dropping
 	missing  int  // arguments left to parse
 	dropping bool // it is too large
+	maxSize  int  // bytes that it may have
 }
 
 // errTooLarge is the only recoverable error of next.
@@ -119,7 +121,12 @@ func (in *input) parse(b []byte, collect bool) (whole bool, err error) {
 		if size == 0 || n > maxDroppedArgs || n > maxArgsNoAuth && !in.authenticated {
 			return false, in.lengthError(b, "multibulk")
 		}
-		in.checked, in.missing, in.dropping = size, n, n > maxArgs
+		in.checked, in.missing = size, n
+		in.maxSize = maxFrame
+		if in.maxMemory != nil {
+			in.maxSize = maxCommandSize(in.maxMemory.Load(), n)
+		}
+		in.dropping = n > maxArgs || in.maxSize < 0
 	}
 	for ; in.missing > 0 && in.checked < len(b); in.missing-- {
 		rest := b[in.checked:]
@@ -132,7 +139,7 @@ func (in *input) parse(b []byte, collect bool) (whole bool, err error) {
 		}
 		end := size + n
 		switch {
-		case in.dropping || n > maxFrame-in.checked:
+		case in.dropping || n > in.maxSize-in.checked:
 			in.dropping = true
 		case end+len("\r\n") > len(rest):
 			return false, nil

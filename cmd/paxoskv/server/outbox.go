@@ -61,7 +61,10 @@ func (o *outbox) hold() {
 
 // cork delays small messages until their log entry has been applied, so that all messages of the
 // entry share one write for each client. The store's lock guards it.
-type cork struct{ conns []*conn }
+type cork struct {
+	conns   []*conn
+	entries uint64 // counts the applied log entries
+}
 
 func (k *cork) flush() {
 	for _, c := range k.conns {
@@ -70,6 +73,7 @@ func (k *cork) flush() {
 		c.outbox.mu.Unlock()
 	}
 	k.conns = nil
+	k.entries++
 }
 
 // message queues a message. k is nil unless the caller is applying a log entry.

@@ -187,7 +187,7 @@ func TestPatternIndex(t *testing.T) {
 			}
 		}
 		c.hub.remove(c, pattern, gone)
-		if c.hub.patterns[store.LiteralPrefix(gone)].Contains(gone) {
+		if _, stays := c.hub.patterns.byPrefix[store.LiteralPrefix(gone)].Get(gone); stays {
 			t.Errorf("%q stays in the index", gone)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"slices"
-	"strconv"
 
 	"wirepaxos/cmd/paxoskv/store"
 )
@@ -70,16 +69,16 @@ func (c *conn) enqueue(own *command, args [][]byte, err error) error {
 		copied[i] = bytes.Clone(arg)
 		t.bytes += len(arg) + len("$\r\n\r\n")
 	}
-	if err == nil && t.bytes > maxFrame {
-		err = errors.New("ERR the transaction is too large: a transaction may have " +
-			strconv.Itoa(maxFrame) + " bytes")
+	memory := t.memory + t.bytes - before + queuedCommandSize + len(args)*argumentSize
+	if err == nil {
+		err = checkTransaction(c.server.buffers.maxMemory.Load(), t.bytes, memory)
 	}
 	if err != nil {
 		t.refuse()
 		return err
 	}
 	if !t.refused {
-		t.memory += t.bytes - before + queuedCommandSize + len(args)*argumentSize
+		t.memory = memory
 		t.queued = append(t.queued, queued{own, copied})
 	}
 	c.submit()

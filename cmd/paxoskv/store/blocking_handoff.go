@@ -129,7 +129,7 @@ func (c *call) serveKey(at databaseKey) {
 	q := &c.waiters
 	for t, ok := q.next(queueEntry{databaseKey: at}); ok; t, ok = q.next(t) {
 		switch {
-		case q.spent.exceeds(c.budget.little()) || q.bytes > 2*c.maxParked:
+		case q.spent.exceeds(c.granted.little()) || q.bytes > 2*c.maxParked:
 			q.remove(t.ticket)
 			c.unparked(t.ticket)
 		case c.canServe(t):

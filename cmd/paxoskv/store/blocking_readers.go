@@ -81,7 +81,7 @@ func (store *Store) Follow(r *Request) (replies []byte, blocked *Reader) {
 		}
 		one.places = append(one.places, p)
 	}
-	q, out := s.readers, Replies{Protocol: r.Protocol, limit: s.maxReplies}
+	q, out := s.readers, Replies{Protocol: r.Protocol, limit: min(s.maxReplies, s.granted.maxBytes)}
 	q.add(one)
 	return nil, &Reader{
 		Served: one.served,

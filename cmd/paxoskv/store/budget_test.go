@@ -67,8 +67,8 @@ func TestScriptsOverBudget(t *testing.T) {
 func TestScriptsShareBudget(t *testing.T) {
 	c := newClient(t)
 	c.budget.steps = 10_000_000
-	const line = "EVAL return#('x'):rep(1e6) 0"
-	if got := c.request(transaction(line, line)); got != "*2 :1000000 :1000000" {
+	const line = "EVAL return#('x'):rep(8e6) 0"
+	if got := c.request(transaction(line, line)); got != "*2 :8000000 :8000000" {
 		t.Error(got)
 	}
 	if got := c.request(transaction(line, line, line)); !strings.Contains(got, errWork.Error()) {

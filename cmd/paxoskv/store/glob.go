@@ -1,48 +1,93 @@
 package store
 
-import "strings"
+import (
+	"math"
+	"strings"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
+)
 
 // Match reports whether text matches a pattern of KEYS, SCAN or PSUBSCRIBE: * is any bytes, ? is
 // any byte, [a-cx] is one of these, [^a-cx] is none of them, and a backslash takes the next byte as
 // it is. The time is linear in both lengths, except that a part of the pattern between two stars
-// may be compared at each byte of the text.
+// may be compared at each byte of the text, unless it is literal.
 //
 //go:noinline
-func Match(pattern, text []byte) bool { return match(borrow(pattern), borrow(text), nil) }
+func Match(pattern, text []byte) bool {
+	matches, _ := MatchWithin(borrow(pattern), text, math.MaxInt)
+	return matches
+}
+
+// MatchWithin is Match, and also returns the work in steps of about a nanosecond. It gives up soon
+// after they exceed limit, and then reports false.
+//
+//go:noinline
+func MatchWithin(pattern string, text []byte, limit int) (matches bool, steps int) {
+	g := globber{limit: limit, findsLiterals: true}
+	return g.match(pattern, borrow(text)), g.steps
+}
 
 // match is like Match, but charges the work to c's budget unless c is nil.
 func match(pattern, text string, c *call) bool {
-	pattern, text, ok := matchPart(pattern, text, c)
+	g := globber{payer: c, limit: math.MaxInt}
+	g.findsLiterals = c == nil || c.level >= feature.ExactCosts
+	return g.match(pattern, text)
+}
+
+// globber meters the matching of one text.
+type globber struct {
+	payer         *call // may be nil
+	steps, limit  int
+	findsLiterals bool // see find
+}
+
+// spend counts work, and reports whether it is within the limit.
+func (g *globber) spend(steps int) bool {
+	if g.payer != nil {
+		g.payer.spend(steps, 0)
+	}
+	g.steps += steps
+	return g.steps <= g.limit
+}
+
+func (g *globber) match(pattern, text string) bool {
+	pattern, text, ok := g.matchPart(pattern, text)
 	for ok && pattern != "" {
 		part := strings.TrimLeft(pattern, "*")
 		size, length := measurePart(part, len(text))
-		c.spendAny(len(pattern) - len(part) + 2*size)
 		switch {
-		case length > len(text):
+		case !g.spend(len(pattern) - len(part) + 2*size), length > len(text):
 			return false
 		case size == len(part): // the last part is anchored at the end
-			_, _, ok = matchPart(part, text[len(text)-length:], c)
+			_, _, ok = g.matchPart(part, text[len(text)-length:])
 			return ok
 		}
-		var rest string
-		for ok = false; !ok && len(text) >= length; text = text[1:] {
-			pattern, rest, ok = matchPart(part, text, c)
-		}
-		text = rest
+		text, ok = g.find(part[:size], length, text)
+		pattern = part[size:]
 	}
 	return ok && text == ""
 }
 
-// spendAny is like spend, but c may be nil.
-func (c *call) spendAny(steps int) {
-	if c != nil {
-		c.spend(steps, 0)
+// maxLiteral bounds the parts that strings.Index finds. At worst it compares a part at every 16th
+// byte of the text.
+const maxLiteral = 1024
+
+// find returns the text after the first match of a part without stars, which matches length bytes.
+func (g *globber) find(part string, length int, text string) (rest string, ok bool) {
+	if g.findsLiterals && len(part) <= maxLiteral && !strings.ContainsAny(part, `?[\`) {
+		_, rest, ok = strings.Cut(text, part)
+		passed := len(text) - len(rest)
+		return rest, g.spend(16+passed*(1+len(part)/256)) && ok
 	}
+	for ; !ok && len(text) >= length && g.steps <= g.limit; text = text[1:] {
+		_, rest, ok = g.matchPart(part, text)
+	}
+	return rest, ok
 }
 
 // matchPart matches a pattern up to its first star with the beginning of a text. It returns the
 // rest of both.
-func matchPart(pattern, text string, c *call) (patternRest, textRest string, ok bool) {
+func (g *globber) matchPart(pattern, text string) (patternRest, textRest string, ok bool) {
 	at := 0
 	for ok = true; ok && at < len(pattern) && pattern[at] != '*'; text = text[1:] {
 		if text == "" {
@@ -53,8 +98,7 @@ func matchPart(pattern, text string, c *call) (patternRest, textRest string, ok 
 		size, ok = matchByte(pattern[at:], text[0])
 		at += size
 	}
-	c.spendAny(4 + 4*at)
-	return pattern[at:], text, ok
+	return pattern[at:], text, g.spend(4+4*at) && ok
 }
 
 // measurePart returns the size of a pattern up to its first star, and the length of a matching

@@ -65,7 +65,7 @@ func TestMatchRandomly(t *testing.T) {
 
 // The part behind the last star is compared once.
 func TestMatchOfSuffixIsLinear(t *testing.T) {
-	c := &call{meter: meter{limit: unlimited}}
+	c := &call{dataset: newDataset(), meter: meter{limit: unlimited}}
 	long := strings.Repeat("a", 10_000)
 	if match("*"+long+"b", long+long, c) || c.spent.steps > 10*len(long) {
 		t.Errorf("it took %d steps", c.spent.steps)

@@ -62,7 +62,8 @@ func TestTransactionsGiveBack(t *testing.T) {
 	}
 }
 
-// A script pays steps for each string that it may keep, but not for one that it has already.
+// Below level 10 a script pays steps for each string that it may keep, but not for one that it has
+// already.
 func TestScriptsReuseValues(t *testing.T) {
 	// It has steps for 10 MB more.
 	const nearlyAll = "local s = ('x'):rep(1e6) for i = 1, 389 do s:sub(1) end " +
@@ -73,7 +74,7 @@ func TestScriptsReuseValues(t *testing.T) {
 		"redis.call('setrange', 'a', 0, i) redis.call('get', 'a')": false,
 		"redis.pcall('expire', 'a', 1, s)":                         false, // the error quotes s
 	} {
-		got := newClient(t).eval(nearlyAll+calls+" end", "0")
+		got := atLevel(t, 9).eval(nearlyAll+calls+" end", "0")
 		if fits != (got == "$-1") || !fits && !strings.Contains(got, "ran for too long") {
 			t.Errorf("%s: %.100s", calls, got)
 		}

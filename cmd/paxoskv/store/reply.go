@@ -20,6 +20,8 @@ type Replies struct {
 // payer is a call, as its replies see it.
 type payer interface {
 	spend(steps, bytes int)
+	// spareBytes returns the most memory that it could still be charged for.
+	spareBytes() int
 }
 
 // charge makes the payer, if there is one, pay for work.
@@ -57,6 +59,9 @@ func (r *Replies) grow(needed int) {
 	size := 2 * len(r.Buffer)
 	if size > limit/3 {
 		size = max(limit, size/8*5)
+	}
+	if r.payer != nil && size-needed > r.payer.spareBytes() {
+		size = needed + max(r.payer.spareBytes(), needed/8)
 	}
 	size = max(size, needed)
 	if b, ok := recycled.Get().(*[]byte); ok && suits(size, cap(*b)) {

@@ -85,6 +85,9 @@ func (c *call) learn(hash string, text []byte) (*knownScript, error) {
 	s := &c.scripts
 	script, ok := s.known.get(hash)
 	if !ok {
+		if c.granted.isSized() {
+			c.allocateBriefly(lua.ParserBytes(len(text)))
+		}
 		script = &knownScript{hash: hash, text: string(text)}
 	}
 	if !ok || script.paid != s.paid.number {
@@ -96,8 +99,11 @@ func (c *call) learn(hash string, text []byte) (*knownScript, error) {
 		}
 		script.paid = s.paid.number
 	}
-	if err := s.compile(script, c.level); err != nil {
-		return nil, err
+	if script.function == nil {
+		if err := s.compile(script, c.level); err != nil {
+			return nil, err
+		}
+		s.trimCompiled(c.granted.maxCode)
 	}
 	if !ok {
 		s.add(script)
@@ -112,9 +118,6 @@ func (s *scripts) add(script *knownScript) {
 
 // compile compiles and caches a script, evicting the oldest.
 func (s *scripts) compile(script *knownScript, level uint32) error {
-	if script.function != nil {
-		return nil
-	}
 	flags, body, err := parseShebang(script.text, level)
 	if err != nil {
 		return err
@@ -130,6 +133,22 @@ func (s *scripts) compile(script *knownScript, level uint32) error {
 	s.compiled[s.next] = script
 	s.next = (s.next + 1) % maxCompiled
 	return nil
+}
+
+// trimCompiled drops the oldest compiled scripts until the rest takes at most limit bytes. It keeps
+// those of the current round, which are not charged again.
+func (s *scripts) trimCompiled(limit int) {
+	for i := range maxCompiled {
+		at := &s.compiled[(s.next+maxCompiled-1-i)%maxCompiled]
+		if *at == nil {
+			continue
+		}
+		limit -= compileBytes * len((*at).text)
+		if limit < 0 && (*at).paid != s.paid.number {
+			(*at).function = nil
+			*at = nil
+		}
+	}
 }
 
 func eval(byHash, readOnly bool) func(c *call) error {
@@ -201,7 +220,11 @@ func manageScripts(c *call) error {
 		if c.level < feature.MemoryCheckAtStart && c.isFull() {
 			return errMemory
 		}
-		script, err := c.learn(hashScript(c.args[2]), c.args[2])
+		hash := hashScript(c.args[2])
+		if _, known := c.scripts.known.get(hash); !known && c.hasOutgrown(0) {
+			return errMemory
+		}
+		script, err := c.learn(hash, c.args[2])
 		if err != nil {
 			return err
 		}

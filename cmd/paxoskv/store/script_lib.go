@@ -1,6 +1,7 @@
 package store
 
 import (
+	"crypto/sha1"
 	"slices"
 	"strings"
 
@@ -40,6 +41,7 @@ var redisFunctions = map[string]lua.Native{
 	"sha1hex":            sha1Hex,
 	"status_reply": func(c lua.Call) []lua.Value {
 		charge(c.Run, tableSteps)
+		c.Allocate(fieldTableBytes)
 		text, ok := c.Arg(1).(string)
 		if !ok || len(c.Args) != 1 {
 			return []lua.Value{errorTable("ERR wrong number or type of arguments")}
@@ -94,6 +96,7 @@ func callCommand(c lua.Call) lua.Value {
 	args, err := arguments(c)
 	if err != nil {
 		charge(c.Run, tableSteps+argumentSteps*len(c.Args))
+		c.Allocate(fieldTableBytes)
 		return errorTable(err.Error())
 	}
 	s := c.Host.(*scriptCall)
@@ -103,6 +106,7 @@ func callCommand(c lua.Call) lua.Value {
 	}
 	if err != nil {
 		charge(c.Run, tableSteps+argumentSteps*len(args))
+		c.Allocate(fieldTableBytes)
 		text := err.Error()
 		chargeNew(c.Run, len(text)) // it may quote an argument
 		return commandError(text)
@@ -135,6 +139,7 @@ func checkCommand(c lua.Call) []lua.Value {
 func errorReply(c lua.Call) []lua.Value {
 	text, ok := c.Arg(1).(string)
 	charge(c.Run, tableSteps+len(text)/4)
+	c.Allocate(fieldTableBytes + len(text))
 	if !ok || len(c.Args) != 1 {
 		return []lua.Value{errorTable("ERR wrong number or type of arguments")}
 	}
@@ -200,5 +205,6 @@ func sha1Hex(c lua.Call) []lua.Value {
 	text, _ := lua.ToString(c.Args[0])
 	c.Spend(len(text) / 8)
 	charge(c.Run, 20)
-	return []lua.Value{hashScript([]byte(text))}
+	c.Allocate(2 * sha1.Size)
+	return []lua.Value{hashScript(bytesOf(text))}
 }

@@ -9,7 +9,7 @@ import (
 	"wirepaxos/cmd/paxoskv/lua"
 )
 
-// Step limits, which bound a script's time and memory. From feature level 1 on, the fixed cost of
+// Step limits, which bound a script's time. From feature level 1 on, the fixed cost of
 // its commands has a separate limit, since it does not add to the script's own memory.
 const (
 	scriptStepsBefore = 50_000_000 // one limit for script and commands, at feature level 0
@@ -25,9 +25,8 @@ type scriptCall struct {
 	*call
 	protocol int // of the replies that the script sees
 	readOnly bool
-	spent    int       // of commandsSteps
-	longest  int       // reply, for which the buffer has grown
-	recent   [8]string // the last long strings of replies: see scriptReader.text
+	spent    int // of commandsSteps
+	longest  int // reply, for which the buffer has grown
 }
 
 // pay charges the script for a command.
@@ -57,7 +56,8 @@ func charge(run *lua.Run, steps int) {
 // on. Below it, the script has paid for all arguments and replies.
 func chargeNew(run *lua.Run, bytes int) {
 	if run.Level >= feature.ScriptBytes {
-		run.Spend(bytes / 4)
+		run.Spend(lua.CopySteps(run.Level, bytes))
+		run.Allocate(bytes)
 	}
 }
 
@@ -78,6 +78,7 @@ func (c *call) runScript(script *knownScript, keys, args [][]byte, readOnly bool
 	env.Set("KEYS", luaStrings(keys))
 	env.Set("ARGV", luaStrings(args))
 	run.Host, run.Random, run.Level = s, c.rand, c.level
+	run.MaxBytes = c.granted.maxBytes
 	steps := scriptSteps
 	if c.level < feature.CommandSteps {
 		steps = scriptStepsBefore

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/cmd/paxoskv/lua"
 )
 
@@ -24,12 +25,15 @@ func (r *scriptReader) line() string {
 	return string(line)
 }
 
+// fieldTableBytes is the size of a table that stands for a status, an error or a type of RESP3.
+const fieldTableBytes = lua.TableBytes + 2*lua.PairBytes
+
 // minShared is the length from which equal strings of replies share their memory.
 const minShared = 64
 
 // text consumes a bulk string of the given size. One that the script has just got takes no memory.
 func (r *scriptReader) text(size int) string {
-	content, recent := r.data[:size], r.Host.(*scriptCall).recent[:]
+	content, recent := r.data[:size], r.Recent[:]
 	r.data = r.data[size+len("\r\n"):]
 	if size < minShared {
 		chargeNew(r.Run, size)
@@ -52,6 +56,13 @@ func (r *scriptReader) value() lua.Value {
 	kind := r.data[0]
 	r.data = r.data[1:]
 	line := r.line()
+	switch kind {
+	case '$', ':', '_', '#':
+	case '*':
+		r.Allocate(lua.TableBytes)
+	default:
+		r.Allocate(fieldTableBytes)
+	}
 	switch kind {
 	case '+':
 		return field("ok", line)
@@ -87,6 +98,7 @@ func (r *scriptReader) value() lua.Value {
 	case kind == '~':
 		return field("set", r.pairs(size, func() lua.Value { return true }))
 	}
+	r.Allocate(size * lua.SlotBytes)
 	values := make([]lua.Value, size)
 	for i := range values {
 		values[i] = r.value()
@@ -95,6 +107,7 @@ func (r *scriptReader) value() lua.Value {
 }
 
 func (r *scriptReader) pairs(n int, value func() lua.Value) *lua.Table {
+	r.Allocate(lua.TableBytes + n*lua.PairBytes)
 	t := new(lua.Table)
 	for range n {
 		key := r.value()
@@ -116,9 +129,12 @@ const maxReplyDepth = 1000
 
 func (w *scriptReply) value(v lua.Value) {
 	w.run.Spend(3)
+	if _, isString := v.(string); !isString { // Text charges for a string
+		w.pay(maxLineBytes)
+	}
 	switch v := v.(type) {
 	case string:
-		w.run.Spend(len(v) / 4)
+		w.run.Spend(lua.CopySteps(w.run.Level, len(v)))
 		w.Text(v)
 	case float64:
 		w.Int(lua.ToInt(v))
@@ -134,6 +150,16 @@ func (w *scriptReply) value(v lua.Value) {
 		w.depth--
 	default:
 		w.Null()
+	}
+}
+
+// maxLineBytes is about the size of a number or of the head of an array in a reply.
+const maxLineBytes = 16
+
+// pay charges the budget for bytes of the reply. Below feature level 10 the steps bound them.
+func (w *scriptReply) pay(bytes int) {
+	if w.run.Level >= feature.SizedBudget {
+		w.charge(0, bytes)
 	}
 }
 
@@ -154,6 +180,7 @@ func (w *scriptReply) bool(yes bool) {
 func (w *scriptReply) field(t *lua.Table, name string) (text string, ok bool) {
 	text, ok = t.Get(name).(string)
 	charge(w.run, 1+len(text)/4)
+	w.pay(len(text))
 	return text, ok
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -17,7 +18,8 @@ type Command struct {
 	// Last counts from the end. All are 0 if no key has a fixed position: see Keys.
 	First, Last, Step int
 
-	handler any // a handler, whose type must not show here: see the package comment
+	isTaker bool // see takers
+	handler any  // a handler, whose type must not show here: see the package comment
 }
 
 // handler runs a command. An error is the reply, and nothing may have changed.
@@ -34,7 +36,7 @@ type commandRow struct {
 
 func (r commandRow) command() *Command {
 	return &Command{Name: r.name, Arity: r.arity, Flags: r.flags, First: r.first, Last: r.last,
-		Step: r.step, handler: r.run}
+		Step: r.step, handler: r.run, isTaker: slices.Contains(takers, r.name)}
 }
 
 // OnlyReads reports whether a call of the command may skip the log. args must have its arity.

@@ -44,8 +44,11 @@ func (c *call) allOrNothing(run func() error) error {
 	c.undo.number, c.undo.since = c.recordings, c.changes
 	untouched, _ := c.keyBytes()
 	c.undo.holdings = holdings{retained: c.spent.bytes, untouched: untouched}
-	database := c.database
+	database, size := c.database, c.Bytes()
 	err := run()
+	if (err == nil || !isLimit(err)) && c.hasOutgrown(size) {
+		err = errMemory
+	}
 	u := c.undo
 	c.undo = undo{}
 	if err == nil || !isLimit(err) {

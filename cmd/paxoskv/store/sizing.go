@@ -1,0 +1,94 @@
+package store
+
+import (
+	"math"
+	"strings"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
+)
+
+// The manual gives a replica three times maxmemory, and at least 256 MiB. A command that exceeded
+// that would kill all replicas, and again whenever they replay it. No replica may consult its own
+// machine, so from feature level 10 on the limits below follow from maxmemory alone.
+
+const (
+	// minSized is the maxmemory of the smallest machine. A lower one gets the same limits.
+	minSized = 256 << 20 / 3
+	// maxSized keeps the arithmetic from overflowing.
+	maxSized = math.MaxInt / 4
+	// reservedBytes is what the rings of a small replica need beyond their third of the machine.
+	reservedBytes = 48 << 20
+)
+
+func sized(maxMemory uint64) int { return int(min(max(maxMemory, minSized), maxSized)) }
+
+// MemoryBudget returns the most memory that a command, script or transaction may be charged for in
+// a store that holds used bytes. maxMemory is not 0.
+//
+// The data and the command share two thirds of the machine. The command gets half of what the data
+// leaves, since a growing buffer exists twice while it moves.
+func MemoryBudget(maxMemory uint64, used int) int {
+	free := 2*sized(maxMemory) - reservedBytes - used
+	return max(free/2, MaxCommandBytes(maxMemory))
+}
+
+// MaxCommandBytes returns how much memory the arguments of a command or a transaction may take. On
+// their way through the log they are copied about five times. maxMemory is not 0.
+func MaxCommandBytes(maxMemory uint64) int { return sized(maxMemory) / 8 }
+
+// ArgumentBytes is what each argument counts towards MaxCommandBytes, besides its length.
+const ArgumentBytes = argBytes
+
+// MaxDataBytes returns the size beyond which not even the commands that maxmemory exempts add data.
+// No other command reaches it. maxMemory is not 0.
+func MaxDataBytes(maxMemory uint64) int { return sized(maxMemory) / 2 * 3 }
+
+// grant is the budget of each command, script or transaction of a request.
+type grant struct {
+	work
+	maxBytes int // bounds the bytes with any allowance
+	maxCode  int // of compiled scripts in the cache
+	maxData  int // see MaxDataBytes; 0: none
+}
+
+// fitBudget sets the budget for the current request.
+func (s *dataset) fitBudget() {
+	s.granted = grant{work: s.budget, maxBytes: math.MaxInt, maxCode: s.budget.bytes}
+	maxMemory := s.settings.MaxMemory(s.request.MaxMemory)
+	if maxMemory == 0 || s.level < feature.SizedBudget {
+		return
+	}
+	s.granted.maxBytes = MemoryBudget(maxMemory, s.Bytes())
+	s.granted.maxCode = min(s.budget.bytes, sized(maxMemory)/4)
+	s.granted.maxData = MaxDataBytes(maxMemory)
+	s.granted.bytes = min(s.budget.bytes, s.granted.maxBytes)
+}
+
+func (g *grant) isSized() bool { return g.maxData != 0 }
+
+// hasOutgrown reports whether the data has grown since it had the size before, and now exceeds
+// MaxDataBytes.
+func (s *dataset) hasOutgrown(before int) bool {
+	return s.granted.isSized() && s.Bytes() > max(before, s.granted.maxData)
+}
+
+// takers lists the writes whose reply may have any number of stored elements. They change a key
+// before they know the size of that reply.
+var takers = strings.Fields(`blmpop bzmpop lmpop lpop rpop spop xautoclaim xclaim xreadgroup zmpop
+	zpopmax zpopmin`)
+
+// needsUndo reports whether the current command needs an undo log of its own to stay within the
+// memory budget.
+func (c *call) needsUndo() bool {
+	hasCount := len(c.args) > 2
+	return c.command.isTaker && hasCount && c.granted.isSized() && c.undo.number == 0
+}
+
+// performUndoably is perform for a command that needsUndo.
+func (c *call) performUndoably() error {
+	err := c.allOrNothing(c.perform)
+	if c.receipt != nil && isLimit(err) {
+		c.receipt.taken = nil
+	}
+	return err
+}
