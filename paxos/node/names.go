@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node/internal/wiring"
 )
 
@@ -32,15 +33,25 @@ func (n *Node) needsLookup(now paxos.Time, host dataplane.Peer) bool {
 	if host >= paxos.MaxNodes {
 		return n.roster.NeedsLookup(int(host - paxos.MaxNodes))
 	}
-	return n.net.IsUnheard(paxos.NodeID(host), now)
+	return n.net.IsUnheard(paxos.NodeID(host), now) || n.mayBeCopy(paxos.NodeID(host))
+}
+
+// mayBeCopy reports whether the process that is heard for an acceptor has no vote. The one with the
+// votes may run at the address to which the acceptor's name leads by now (H7).
+func (n *Node) mayBeCopy(id paxos.NodeID) bool {
+	return n.reports != nil && n.net.Roles(id)&cluster.Acceptor != 0 && n.reports.LacksVote(id)
 }
 
 // takeLookup records the address of one of namedHosts.
 func (n *Node) takeLookup(now paxos.Time, host dataplane.Peer, a dataplane.Addr) {
 	if host >= paxos.MaxNodes {
 		n.roster.SetSeedAddr(int(host-paxos.MaxNodes), a)
-	} else {
-		n.net.SetListed(paxos.NodeID(host), a, now)
+		return
+	}
+	id := paxos.NodeID(host)
+	n.net.SetListed(id, a, now)
+	if n.mayBeCopy(id) {
+		n.net.ProbeListed(id)
 	}
 }
 

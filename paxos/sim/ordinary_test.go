@@ -22,7 +22,7 @@ func has(counts []Count, name string) bool {
 }
 
 // Short forms of histories that the generator has found, and that few seeds draw. The seed gives
-// the cluster: 368 has three members and no key, and 658 five members and a key.
+// the cluster: 368 has three members and no key, 820097 three and a key, and 658 five and a key.
 var shrunkHistories = []struct {
 	name  string
 	seed  uint64
@@ -82,19 +82,27 @@ var shrunkHistories = []struct {
 		{afterMs: 20000, verb: cutBothWays, at: 0, to: 3},
 		{verb: cutBothWays, at: 0, to: 4},
 		{afterMs: 10000, verb: keepQuiet}}},
+	{"two nodes that listen to copies of each other, with a key", 820097, misledNodes},
+	{"two nodes that listen to copies of each other", 368, misledNodes},
 	{"two copies of one node", 368, []step{
 		{verb: startBackup, at: 3, member: 2},
 		{verb: startBackup, at: 4, member: 2},
 		{afterMs: 20000, verb: keepQuiet}}},
-	{"a copy that does not know the member that hears its original", 658, []step{
-		{verb: replaceMember, at: 5, member: 5},
-		{afterMs: 5000, verb: killProcess, at: 4},
-		{verb: cutBothWays, at: 6, to: 0},
-		{verb: cutBothWays, at: 6, to: 2},
-		{verb: cutBothWays, at: 6, to: 3},
-		{verb: startBackup, at: 6, member: 2},
-		{afterMs: 10000, verb: keepQuiet}}},
 }
+
+var misledNodes = []step{
+	{verb: startBackup, at: 5, member: 1},
+	{afterMs: 5000, verb: startBackup, at: 6, member: 2},
+	{afterMs: 5000, verb: killProcess, at: 0},
+	{verb: killProcess, at: 1},
+	{verb: moveName, at: 5, member: 1},
+	{verb: moveName, at: 6, member: 2},
+	{afterMs: 1000, verb: startProcess, at: 0},
+	{verb: startProcess, at: 1},
+	{afterMs: 3000, verb: moveName, at: 0, member: 1},
+	{verb: moveName, at: 1, member: 2},
+	{afterMs: 3000, verb: killProcess, at: 2},
+	{verb: keepQuiet}}
 
 func TestShrunkHistories(t *testing.T) {
 	for _, c := range shrunkHistories {

@@ -166,6 +166,11 @@ func (t *Table) Hears() (ids wire.NodeSet) {
 // IsAbsent reports whether a member has been silent for too long, or has stopped.
 func (t *Table) IsAbsent(id wire.NodeID) bool { return t.members[id].absence != OK }
 
+// LacksVote reports whether the last report of a member says that it cannot vote.
+func (t *Table) LacksVote(id wire.NodeID) bool {
+	return t.members[id].reported && !t.members[id].report.Votes
+}
+
 // reporting returns the members whose report is current.
 func (t *Table) reporting() (ids wire.NodeSet) {
 	for rest := t.Hears(); rest != 0; rest &= rest - 1 {

@@ -17,6 +17,19 @@ func (t *Transport) SetListed(id paxos.NodeID, a dataplane.Addr, now paxos.Time)
 	}
 }
 
+// ProbeListed sends a frame to a node's listed address, if the node is heard at another one. A
+// process that runs there challenges this one, and so turns up as a candidate (H7).
+func (t *Transport) ProbeListed(id paxos.NodeID) {
+	p := t.routes[id].link
+	if p == nil || p.pinned || p.listed == (dataplane.Addr{}) || p.listed == p.addr() {
+		return
+	}
+	if pt := p.builder.port; pt.roamer != nil && t.aimAt(pt, p.listed) {
+		t.sendChallenge(p, pt.unknown, 0)
+		t.transmit(pt) // as aimAt requires
+	}
+}
+
 // ListAtSource makes the source of the current frame the listed address of a node, if that node is
 // silent or has no address, or if IsTranslated holds and the node has left its address. Being
 // unheard is not enough, since the source may be a copy of that node.

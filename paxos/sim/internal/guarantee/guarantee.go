@@ -5,9 +5,9 @@
 // knows which directory holds a member's newest votes, and who leads. Advance then decides whether
 // the history is still inside the promise, and Owed lists the processes that must serve.
 //
-// The model imports nothing of the product. It never learns which process a peer listens to, or
-// which one is fenced. Where the steps leave that open, it promises nothing. Each such exemption
-// is a row of the page, and no wider than that row.
+// The model imports nothing of the product. It sees which votes arrive, but never which process is
+// fenced, or what a status says. Where the steps leave that open, it promises nothing. Each such
+// exemption is a row of the page, and no wider than that row.
 package guarantee
 
 import "slices"
@@ -63,6 +63,7 @@ type Process struct {
 	isNew     bool              // Advance has not seen it yet
 	heard     map[int]int       // by member: the number of the last vote that it has received
 	settled   map[*Process]bool // peers that it has found before any other process of their member
+	met       map[*Process]bool // peers whose votes have arrived since the two were last apart
 	knows     map[int]bool      // machines to which a name has led it
 	wasBeside bool              // it ran beside the valid directory at the last Advance
 	besideNs  int64             // for how long, divided among the second processes of its member
@@ -102,7 +103,8 @@ const (
 // Start records that a process has started.
 func (m *Model) Start(machine int, d *Directory) *Process {
 	p := &Process{Machine: machine, Member: d.Member, Directory: d, isNew: true,
-		heard: map[int]int{}, settled: map[*Process]bool{}, knows: map[int]bool{}}
+		heard: map[int]int{}, settled: map[*Process]bool{}, met: map[*Process]bool{},
+		knows: map[int]bool{}}
 	m.processes = append(m.processes, p)
 	return p
 }
@@ -141,6 +143,7 @@ func (m *Model) Heard(p, from *Process) {
 	if d := from.Directory; d != nil {
 		p.heard[d.Member] = max(p.heard[d.Member], d.vote)
 	}
+	p.met[from] = true
 }
 
 // Led records that an acceptor has voted for a proposal of a process.

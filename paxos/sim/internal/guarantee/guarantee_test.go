@@ -51,6 +51,7 @@ func (s *site) write() {
 	for _, p := range s.p[1:] {
 		s.Voted(p)
 		s.Heard(s.p[1], p)
+		s.Heard(p, s.p[1])
 	}
 }
 

@@ -36,6 +36,7 @@ func (m *Model) settle() {
 			switch {
 			case !m.linked(p, q):
 				delete(p.settled, q)
+				delete(p.met, q)
 			case p.settled[q] || !m.finds(p, q) || !m.finds(q, p):
 			case !p.hasBegun() || !q.hasBegun():
 			case p.isNew && !q.isNew, !m.hasRival(p, q, func(*Process) bool { return true }):
@@ -54,17 +55,15 @@ func (p *Process) hasBegun() bool { return p.epoch != 0 }
 // areTogether reports whether two processes surely hear each other. Either may be nil.
 func areTogether(p, q *Process) bool { return p != nil && q != nil && p.settled[q] && q.settled[p] }
 
-// mustHear reports whether p has to hear q sooner or later. It need not in three cases, each a row
+// mustHear reports whether p has to hear q sooner or later. It need not in two cases, each a row
 // of "Faults that it does not survive". Two at their listed ports that have met stay together.
 func (m *Model) mustHear(p, q *Process) bool {
 	switch {
 	case !m.linked(p, q), m.mayBeHidden(p, q):
 		return false
-	case areTogether(p, q):
+	case areTogether(p, q) && p.met[q]:
 		return true
 	case m.hasRival(p, q, (*Process).needsPerson):
-		return false
-	case m.mayBeMisled(p, q) && m.mayBeMisled(q, p):
 		return false
 	}
 	return m.finds(p, q)
@@ -74,21 +73,11 @@ func (m *Model) mustHear(p, q *Process) bool {
 // started empty, or has lost its disk.
 func (p *Process) needsPerson() bool { return !p.hadVote || p.Directory == nil }
 
-// hasCopy reports whether another process of q's member runs with old votes, and counts.
-func (m *Model) hasCopy(q *Process, counts func(*Process) bool) bool {
-	return slices.ContainsFunc(m.processes, func(r *Process) bool {
-		return r != q && r.Member == q.Member && r.hadVote && counts(r)
-	})
-}
-
 // mayBeHidden reports whether q is not at its listed port, and a copy of it reaches p.
 func (m *Model) mayBeHidden(p, q *Process) bool {
-	return q.Hidden && m.hasCopy(q, func(r *Process) bool { return m.linked(p, r) })
-}
-
-// mayBeMisled reports whether a name has led p to a copy of q.
-func (m *Model) mayBeMisled(p, q *Process) bool {
-	return m.hasCopy(q, func(r *Process) bool { return m.linked(p, r) && p.knows[r.Machine] })
+	return q.Hidden && slices.ContainsFunc(m.processes, func(r *Process) bool {
+		return r != q && r.Member == q.Member && r.hadVote && m.linked(p, r)
+	})
 }
 
 // Service is what is promised after a quiet period.
