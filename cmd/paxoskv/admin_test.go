@@ -58,6 +58,21 @@ func (s *localSite) says(line string, texts ...string) (out string) {
 	return out
 }
 
+// bootstrap begins a cluster at node 1. The command must say that it waits, until the last node is
+// started. A second run changes nothing.
+func (s *localSite) bootstrap(waits string, last func() *systemtest.Process) *systemtest.Process {
+	command := systemtest.Start(s.t, s.command("admin bootstrap --id 1"))
+	await(s.t, "the command names the missing node",
+		func() bool { return strings.Contains(command.Said(), waits) })
+	node := last()
+	await(s.t, "the command ends", command.Ended)
+	if !strings.Contains(command.Said(), "a new cluster has begun") {
+		s.t.Fatal(command.Said())
+	}
+	s.says("admin bootstrap --id 2", "exists already: nothing was changed")
+	return node
+}
+
 // A store without --control is watched while it founds, grows, and loses its quorum. No command
 // names a socket or needs the other program.
 func TestLongNoSocketToName(t *testing.T) {
@@ -93,15 +108,7 @@ func TestLongNoSocketToName(t *testing.T) {
 		}
 	}
 
-	bootstrap := systemtest.Start(t, s.command("admin bootstrap --id 1"))
-	await(t, "the command names the missing node",
-		func() bool { return strings.Contains(bootstrap.Said(), waits) })
-	second := serve(2, peers+" --id 2")
-	await(t, "the command ends", bootstrap.Ended)
-	if !strings.Contains(bootstrap.Said(), "a new cluster has begun") {
-		t.Fatal(bootstrap.Said())
-	}
-	s.says("admin bootstrap --id 2", "exists already: nothing was changed")
+	second := s.bootstrap(waits, func() *systemtest.Process { return serve(2, peers+" --id 2") })
 	s.says("admin members list", "paxoskv  1     0x", "paxoskv  2     0x", "choose one with --id")
 	s.says("admin members list --id 3", "no such node")
 	out := s.says("admin members add --id 2 "+address(3, 10_000), "/etc/wirepaxos/paxoskv-3.env",
@@ -138,8 +145,10 @@ func TestFlagsAreCheckedBeforeTheWait(t *testing.T) {
 	t.Parallel()
 	s, port := newLocalSite(t), freePorts(t)
 	for flags, want := range map[string]string{
-		"--core 1023":                           "core 1023 is not among",
-		"--password-file " + s.dir + "/none":    "--password-file",
+		"--core 1023":                        "core 1023 is not among",
+		"--password-file " + s.dir + "/none": "--password-file",
+		"--password-file " + writeFile(t, "secret", "secret\n"): "a key is missing",
+		"--bind 0.0.0.0":                        "a key is missing",
 		"--tls-cert " + s.dir + "/none":         "--tls-cert",
 		fmt.Sprint("--http 127.0.0.1:", port):   "is in use",
 		fmt.Sprint("--listen 0.0.0.0:", port+1): "without a password",
@@ -147,7 +156,7 @@ func TestFlagsAreCheckedBeforeTheWait(t *testing.T) {
 		p := systemtest.Start(t, s.command(fmt.Sprintf("serve --peers 127.0.0.1:%d,127.0.0.1:%d "+
 			"--id 1 --state-dir %s --listen :%d %s", port+10_000, port+10_001, s.dir, port, flags)))
 		await(t, "it ends or waits", func() bool {
-			return p.Ended() || strings.Contains(p.Said(), "waiting to bootstrap")
+			return p.Ended() || strings.Contains(p.Said(), "waiting to join")
 		})
 		if p.Kill(); !strings.Contains(p.Said(), want) {
 			t.Errorf("%s: want %q, got %s", flags, want, p.Said())
@@ -182,7 +191,7 @@ func TestLongPasswordFromAPipe(t *testing.T) {
 	t.Parallel()
 	s, port := newLocalSite(t), freePorts(t)
 	c := s.command(fmt.Sprintf("serve --peers 127.0.0.1:%d --state-dir %s --listen 127.0.0.1:%d "+
-		"--password-file /dev/stdin", port+10_000, s.dir, port))
+		"--password-file /dev/stdin --bootstrap --insecure", port+10_000, s.dir, port))
 	c.Stdin = strings.NewReader("secret\n")
 	p := systemtest.Start(t, c)
 	await(t, "it takes the password", func() bool {

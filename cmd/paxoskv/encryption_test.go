@@ -25,10 +25,10 @@ func (p *processes) writeKey(i int, more string) string {
 	return path
 }
 
-// startWithKeys starts all replicas from a cluster file that says nothing about encryption.
+// startWithKeys starts all replicas with keys, but without encryption.
 func (p *processes) startWithKeys() {
 	for i := range p.replicas {
-		p.flags[i] = []string{"--key", p.writeKey(i, "")}
+		p.flags[i] = []string{"--key", p.writeKey(i, ""), "--set", "encrypt=false"}
 	}
 	p.run(0, 1, 2)
 }

@@ -40,7 +40,8 @@ func startAlone(t *testing.T, flags ...string) (address string, p *systemtest.Pr
 	}
 	f.Nodes = append(f.Nodes, n)
 	c := command(append([]string{"serve", "--id", "1", "--state-dir", dir, "--listen", address,
-		"--config", writeFile(t, "cluster.toml", string(f.Encode()))}, flags...)...)
+		"--config", writeFile(t, "cluster.toml", string(f.Encode())), "--storage", "memory"},
+		flags...)...)
 	systemd, err := net.ListenPacket("unixgram", filepath.Join(t.TempDir(), "systemd"))
 	must(t, err)
 	defer systemd.Close()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -41,7 +42,7 @@ func replicas(t *testing.T) (f *cluster.File, dir string, sockets []string) {
 		f.Nodes = append(f.Nodes, n)
 		sockets = append(sockets, filepath.Join(dir, fmt.Sprintf("%d.sock", n.ID)))
 	}
-	if err := f.Validate(); err != nil {
+	if err := cmp.Or(f.Set("storage=memory"), f.Validate()); err != nil {
 		t.Fatal(err)
 	}
 	return f, dir, sockets

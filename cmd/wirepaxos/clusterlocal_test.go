@@ -21,7 +21,7 @@ func TestClusterLocal(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	p := newProgram(t, "cluster", "new", "--local", "3")
+	p := newProgram(t, "cluster", "new", "--local", "3", "--storage", "memory")
 	p.Cmd.Stdout = file
 	p.Start()
 	if p.status() != 0 {
@@ -57,4 +57,17 @@ func TestClusterLocal(t *testing.T) {
 	first.signal(syscall.SIGKILL)
 	_ = first.Wait()
 	shell(commands[0]).shows("acceptor 1 does not vote: it has run before")
+}
+
+func TestNewClustersAreOnDisk(t *testing.T) {
+	tier.System(t)
+	t.Parallel()
+	for _, flags := range []string{"", "--groups 2", "--local 1"} {
+		p := newProgram(t, strings.Fields("cluster new "+flags)...)
+		p.Cmd.Dir = t.TempDir()
+		p.Start()
+		if p.status() != 0 || !strings.Contains(p.Stdout.String(), `storage     = "wal"`) {
+			t.Errorf("cluster new %s:\n%s%s", flags, p.Stdout.String(), p.Stderr.String())
+		}
+	}
 }

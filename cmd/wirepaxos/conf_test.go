@@ -142,7 +142,7 @@ func TestKernelPaxosConf(t *testing.T) {
 	text += fmt.Sprintf("p 0 %v\n", hosts[3].MAC)
 	c := &confCluster{t: t, config: file(t, "paxos.conf", text), dir: shortDir(t), extra: []string{
 		"--interface", netlab.Interface, "--node", fmt.Sprintf("learner@%v", hosts[4].MAC),
-		"--node", fmt.Sprintf("client@%v", hosts[5].MAC),
+		"--node", fmt.Sprintf("client@%v", hosts[5].MAC), "--insecure",
 	}}
 	initialise(t, c.dir)
 	var all []*program

@@ -314,7 +314,7 @@ func TestBadInterfaces(t *testing.T) {
 				addDownLink(t, b.Lab, host)
 			}
 			args := []string{"acceptor", "--config", rig.FileIn(b.Dir), "--id", "1",
-				"--state-dir", shortDir(t)}
+				"--state-dir", shortDir(t), "--insecure"}
 			p := newProgram(t, append(args, strings.Fields(c.flags)...)...)
 			p.startIn(b.Lab, host)
 			p.refuses(c.words...)

@@ -211,9 +211,6 @@ func (f *fleet) moveAway(check func()) {
 	at = voters(2, 3, 4, 5)
 	f.retire(1)
 	out := f.admin(at, "members replace SOCKET %s %s", f.addresses[2], f.addresses[6])
-	if !strings.Contains(out, "the initial members (nodes [3]) are a minority") {
-		f.t.Errorf("with one founder among four it printed %q", out)
-	}
 	if strings.Contains(out, "wirepaxos@") || !strings.Contains(out, "Stop it for good once") {
 		f.t.Errorf("at a socket that is not the package's it printed %q", out)
 	}

@@ -49,8 +49,8 @@ func (s *Spec) checkKeyless(local cluster.Endpoint) error {
 		return nil
 	}
 	return errors.New("a key is missing, so any host on the network could read and change the " +
-		"data: make one with `wirepaxos key new FILE`, and give that file to all nodes with --key " +
-		"(Config.KeyFile). If this cluster runs without a key already, add --insecure " +
+		"data: make one with `wirepaxos key new FILE`, and give that file to all nodes with " +
+		"--key (Config.KeyFile). If this cluster runs without a key already, add --insecure " +
 		`(Config.Insecure), and then see "A first key" in operations.md`)
 }
 

@@ -62,6 +62,7 @@ type place struct {
 	member    int                  // whose directory it has or had; 0: it is unused
 	directory *guarantee.Directory // on its disk; nil: there is none
 	process   *guarantee.Process   // nil: none runs
+	volume    *volume              // nil: it is mounted
 	isWanted  bool                 // its supervisor restarts a process that ends by itself
 	loggedAt  int64                // when its acceptor last appended a record
 

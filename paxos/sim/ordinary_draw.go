@@ -39,7 +39,8 @@ var otherEvents = []event{(*composer).restart, (*composer).pause, (*composer).wi
 	(*composer).restore, fault(fillDisk, repairDisk), fault(hangDisk, repairDisk),
 	fault(limitFiles, repairDisk), fault(isolate, repairLinks), fault(lengthenLinks, repairLinks),
 	(*composer).cutLink, (*composer).changeMembers, (*composer).handOver, (*composer).changeLoad,
-	(*composer).failAtChange}
+	(*composer).failAtChange,
+	(*composer).lateVolume, (*composer).lateVolumes}
 
 // playOrdinary is the whole run.
 func (o *ordinary) playOrdinary(seed uint64) {

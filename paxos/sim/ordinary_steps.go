@@ -179,6 +179,7 @@ func (o *ordinary) presentLine(member int) commandLine {
 func (o *ordinary) changeDisk(st step) bool {
 	v, to := o.places[st.at], o.places[st.to]
 	switch {
+	case o.changeVolume(st):
 	case v.directory == nil:
 		return false
 	case st.verb == takeBackup:

@@ -48,10 +48,10 @@ func (o *Options) prepare(ctx context.Context, s *secrets) error {
 	}
 	isOpen := o.KeyFile == "" && o.File.Transport != cluster.TransportMem
 	if o.PasswordFile != "" && isOpen && !o.Insecure {
-		return errors.New("a key is missing, so anybody who reaches the replicas' own ports could " +
-			"bypass the password: make one with `paxoskv key new FILE`, and give that file to all " +
-			"replicas with --key. If this store runs without a key already, add --insecure, and " +
-			`then see "A first key" in operations.md`)
+		return errors.New("a key is missing, so anybody who reaches the replicas' own ports " +
+			"could bypass the password: make one with `paxoskv key new FILE`, and give that file " +
+			"to all replicas with --key. If this store runs without a key already, add " +
+			`--insecure, and then see "A first key" in operations.md`)
 	}
 	return nil
 }

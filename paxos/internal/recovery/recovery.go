@@ -108,8 +108,7 @@ func (d *StateDirs) BeginAnew(f *cluster.File, id uint64, output io.Writer) (his
 	}
 	next := *old
 	next.Cluster = id
-	next.First = 0
-	next.Firsts = nil
+	next.First, next.Firsts = 0, nil
 	views, roster := next.Split(), latest.Roster
 	var voters paxos.NodeSet
 	var groups []*groupRecovery

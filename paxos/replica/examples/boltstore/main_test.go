@@ -123,7 +123,7 @@ func (c *testCluster) start(m *machine) {
 	all := c.machines
 	m.process = systemtest.Start(c.t, systemtest.Self(asProgram+"=1", "-node", fmt.Sprint(m.id),
 		"-dir", m.dir, "-http", m.address,
-		"-peers", all[0].address+","+all[1].address+","+all[2].address))
+		"-bootstrap", "-peers", all[0].address+","+all[1].address+","+all[2].address))
 }
 
 // cut ends machines in the middle of their writes, and starts them again.

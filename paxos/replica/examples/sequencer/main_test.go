@@ -95,7 +95,7 @@ func (r *rig) start(host string, cmd *exec.Cmd) *systemtest.Process {
 
 func (r *rig) startReplica(i int, args ...string) {
 	cmd := r.sequencer(append(args, "-id", fmt.Sprint(i+1), "-state-dir",
-		r.path("state", i), "-control", r.path("control", i))...)
+		r.path("state", i), "-control", r.path("control", i), "-bootstrap")...)
 	r.replicas[i] = r.start(fmt.Sprint("h", i), cmd)
 }
 

@@ -99,7 +99,7 @@ func measureRaw(b *testing.B, program string) (medianUs, perS float64) {
 	defer r.stop()
 	command := func(args ...string) *exec.Cmd {
 		return exec.Command(program, append(args, "--peers", r.peers, "--key", r.path("key", 0),
-			"--storage", "memory", "--nice", "0", "--quiet")...)
+			"--storage", "memory", "--bootstrap", "--nice", "0", "--quiet")...)
 	}
 	for i := range r.replicas {
 		r.replicas[i] = r.start("", command("replica", "--id", fmt.Sprint(i+1), "--state-dir",
