@@ -326,6 +326,7 @@ func TestRefusals(t *testing.T) {
 	locked := lockedDirectory(t)
 	file := writeFile(t, "cluster.toml", `cluster = "0x0123456789abcdef"
 transport = "mem"
+storage = "wal"
 [[node]]
 id = 1
 roles = ["replica", "client"]
@@ -335,6 +336,9 @@ roles = ["client"]
 `)
 	for _, c := range []struct{ args, want string }{
 		{"serve --config nosuch.toml", "nosuch.toml: no such file"},
+		{"serve --id 1 --config " + writeFile(t, "memory.toml",
+			"cluster = \"auto\"\ntransport = \"udp\"\nnode = [{id = 1, roles = [\"replica\"], "+
+				"ip = \"127.0.0.1\"}]"), "add --storage memory"},
 		{"serve --id 7", "no node 7: choose from nodes 1, 2"},
 		{"serve --id 2", `node 2 is client, and a replica is a learner and a client too`},
 		{"serve --id 1 --listen " + used, "is in use: end the process that has it, or choose another"},
