@@ -48,3 +48,15 @@ func TestPinsNeedCapBPF(t *testing.T) {
 		t.Error(said)
 	}
 }
+
+// The probes find what the releases of Linux have. A kernel with backports may have more.
+func TestProbesOfTheKernel(t *testing.T) {
+	newNet(t, 1)
+	isDebian := strings.HasSuffix(kernelRelease(), "-amd64")
+	for since, lacks := range map[string]bool{"5.11": LacksBusyPoll(), LongSince: LacksLong()} {
+		isOlder := OlderThan(kernelRelease(), since)
+		if lacks != isOlder && (lacks || isDebian) {
+			t.Errorf("%s lacks the feature of %s: %t", kernelRelease(), since, lacks)
+		}
+	}
+}

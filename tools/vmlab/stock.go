@@ -79,7 +79,8 @@ func stockSteps() []script.Step {
 		product("doctor", "doctor tries a port, and sees a bound queue", "TestStockDoctor"),
 		packageStep("afxdp", "the conformance suite of all ports, and a link that goes away",
 			"./dataplane/afxdp",
-			"^Test(Conformance|Unplugged|PinsNeedCapBPF|LimitOnMaps|KickWakesAnyKernel)$"),
+			"^Test(Conformance|Unplugged|PinsNeedCapBPF|LimitOnMaps|KickWakesAnyKernel|"+
+				"ProbesOfTheKernel)$"),
 		packageStep("udp", "the conformance suite", "./dataplane/udp", "^TestConformance$"),
 		packageStep("mem", "the conformance suite", "./dataplane/mem", "^TestConformance"),
 		recipe,
