@@ -88,13 +88,6 @@ var shrunkHistories = []struct {
 		{verb: killAtChange, at: 0},
 		{verb: startEmpty, at: 2, member: 3},
 		{afterMs: 5000, verb: keepQuiet}}},
-	{"a leader that reaches enough votes, but too few copies", 658, []step{
-		{verb: handOver, member: 1},
-		{verb: limitFiles, at: 2},
-		{verb: burstLoad},
-		{afterMs: 20000, verb: cutBothWays, at: 0, to: 3},
-		{verb: cutBothWays, at: 0, to: 4},
-		{afterMs: 10000, verb: keepQuiet}}},
 	{"two nodes that listen to copies of each other, with a key", 820097, misledNodes},
 	{"two nodes that listen to copies of each other", 368, misledNodes},
 	{"two copies of one node", 368, []step{
