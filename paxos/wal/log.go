@@ -6,8 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
-
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/paced"
 	"wirepaxos/paxos/internal/pool"
@@ -191,7 +189,7 @@ func newLog(s Store, c Config, id uint64) *Log {
 	l.positions.init()
 	l.note.want.positions = make([]byte, 0, MaxPositionBytes)
 	l.rewrite.dueAt = minRewriteSegments * int64(c.Segment)
-	l.meter.times = hdrhistogram.New(1e3, longestNs, 2)
+	l.meter.times = newRecentWrites()
 	return l
 }
 

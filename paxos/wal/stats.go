@@ -1,10 +1,6 @@
 package wal
 
-import (
-	"cmp"
-
-	"github.com/HdrHistogram/hdrhistogram-go"
-)
+import "cmp"
 
 // Stats holds the statistics of a log.
 type Stats struct {
@@ -16,7 +12,7 @@ type Stats struct {
 	Bytes     uint64 `json:"bytes"`         // written
 	Records   uint64 `json:"records"`       // written
 
-	// How long writes took.
+	// How long the writes of the last 30 to 60 seconds took; 0 if there was none.
 	MedianNs int64 `json:"median_ns"`
 	P99Ns    int64 `json:"p99_ns"`
 	MaxNs    int64 `json:"max_ns"`
@@ -34,13 +30,10 @@ type Stats struct {
 type meter struct {
 	stats Stats
 	since int64 // when the operation under way began; 0: none is
-	times *hdrhistogram.Histogram
+	times recentWrites
 }
 
-const (
-	hangNs    = 1e9
-	longestNs = 600e9 // longer writes count as this long
-)
+const hangNs = 1e9
 
 // count notes the outcome of an operation. The caller holds the lock.
 func (l *Log) count(op *Op, now int64, err error) {
@@ -61,7 +54,7 @@ func (l *Log) count(op *Op, now int64, err error) {
 	default:
 		s.Groups++
 		s.Bytes += uint64(len(op.data))
-		_ = l.meter.times.RecordValue(min(took, longestNs)) // it is in range
+		l.meter.times.record(now, took)
 	}
 }
 
@@ -71,8 +64,7 @@ func (l *Log) Stats(now int64) Stats {
 	s := l.Health(now)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.MedianNs, s.P99Ns = l.meter.times.ValueAtQuantile(50), l.meter.times.ValueAtQuantile(99)
-	s.MaxNs = l.meter.times.Max()
+	l.meter.times.read(now, &s)
 	written := l.progress.written.Load()
 	s.Waiting = l.input.appended.Load() - written
 	s.InUse = int64(len(l.live)+len(l.kept)) * int64(l.cfg.Segment)
