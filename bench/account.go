@@ -8,7 +8,6 @@ type Account struct {
 	From     int64  // a value that began earlier belongs to the warm-up
 	Last     int64  // when the last measured value was answered
 	Warmup   uint64 // answered values of the warm-up
-	clamped  uint64 // answers later than a minute, recorded as one minute
 	measured *hdrhistogram.Histogram
 }
 
@@ -17,11 +16,7 @@ func NewAccount(from int64) *Account { return &Account{From: from, measured: new
 
 // Answer counts n values that were submitted, or due, at began. It returns their latency.
 func (a *Account) Answer(began, now int64, n int) (tookNs int64) {
-	tookNs = max(now-began, 0)
-	if tookNs > highestNs {
-		tookNs = highestNs
-		a.clamped += uint64(n)
-	}
+	tookNs = min(max(now-began, 0), highestNs)
 	if began < a.From {
 		a.Warmup += uint64(n)
 		return tookNs
@@ -34,9 +29,15 @@ func (a *Account) Answer(began, now int64, n int) (tookNs int64) {
 // Values returns the number of measured values.
 func (a *Account) Values() uint64 { return uint64(a.measured.TotalCount()) }
 
+// DurationNs returns the time that the rate refers to, if values were submitted until end. Even the
+// fastest answer comes one latency after that, so only a longer wait extends the measurement.
+func (a *Account) DurationNs(end int64) int64 {
+	return max(0, max(end, a.Last-a.measured.Min())-a.From)
+}
+
 // Add adds the values of another client of the same load.
 func (a *Account) Add(o *Account) {
-	a.Last, a.Warmup, a.clamped = max(a.Last, o.Last), a.Warmup+o.Warmup, a.clamped+o.clamped
+	a.Last, a.Warmup = max(a.Last, o.Last), a.Warmup+o.Warmup
 	a.measured.Merge(o.measured)
 }
 
@@ -48,7 +49,7 @@ func (a *Account) Fill(r *ClientResult, slots int) (err error) {
 
 // fill is Fill with a histogram of further latencies, which it changes.
 func (a *Account) fill(r *ClientResult, slots int, all *hdrhistogram.Histogram) (err error) {
-	r.Values, r.Warmup, r.Clamped = a.Values(), a.Warmup, a.clamped
+	r.Values, r.Warmup = a.Values(), a.Warmup
 	if r.Values > 0 {
 		r.IntervalNs = int64(float64(r.DurationNs) * float64(slots) / float64(r.Values))
 	}

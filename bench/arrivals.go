@@ -139,6 +139,9 @@ func (l *Load) submitDue(now paxos.Time) {
 			continue // as in submit
 		}
 		*a.of(int(s), sequence) = due
+		if l.Notes != nil {
+			l.Notes.due(valueID{uint64(e.id.Client), sequence}, due)
+		}
 		a.advance()
 		if due >= l.account.From {
 			record(a.late, min(now-due, highestNs), 1)

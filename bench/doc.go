@@ -6,7 +6,8 @@
 //  1. A Load submits values through a client: as soon as earlier ones are answered (closed loop),
 //     or at given times (open loop). It runs on the client's loop and records the latencies there,
 //     without allocating.
-//  2. A Progress reads the Load's figures at intervals, for the lines that people watch.
+//  2. A Progress reads the Load's figures at intervals, for the lines that people watch. The
+//     Load keeps a Timeline: a histogram for each interval, the pauses and the changes of leader.
 //  3. A Tally at each learner records which values are delivered, and in which order. It shares no
 //     code with the learner.
 //  4. At the end each client process returns a ClientResult, each learner a TallyReport and a
@@ -36,7 +37,7 @@
 //
 // StageNotes sample one value in N: each loop notes the time at which the value passed the client,
 // the proposer, an acceptor, the learner, and the client again. JoinStages joins the notes of all
-// loops of a host.
+// loops of a host. Across machines, BreakDown uses only the times for which each role held a value.
 //
 // # Nodes and sweeps
 //

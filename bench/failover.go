@@ -106,7 +106,10 @@ func (r *Report) TakeFailovers(list []Failover, restarts int) {
 			append(outage, f.OutageMs)
 		record(r.failover, min(int64(f.ValueMs*1e6), highestNs), 1)
 	}
-	r.LeadsMs, r.FailoverMs, r.OutageMs = shortOf(leads), shortOf(value), shortOf(outage)
+	r.LeadsMs, r.FailoverMs = shortOf(leads), shortOf(value)
+	if len(outage) > 0 {
+		r.OutageMs = shortOf(outage)
+	}
 	r.AcceptorVotesMs, r.AcceptorStallMs, r.DiskStallMs = shortOf(votes), shortOf(stall),
 		shortOf(hung)
 }

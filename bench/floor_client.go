@@ -226,7 +226,7 @@ func (c *FloorClient) Report(names []string) (*Report, error) {
 		cpuNs, received = cpuNs+r.cpuNs, min(received, r.received)
 	}
 	result := ClientResult{Size: c.cfg.Size, Clients: c.cfg.Sessions,
-		Outstanding: c.cfg.Outstanding, DurationNs: c.account.Last - c.account.From}
+		Outstanding: c.cfg.Outstanding, DurationNs: c.account.DurationNs(c.until)}
 	if err := c.account.Fill(&result, len(c.times)); err != nil {
 		return nil, err
 	}

@@ -39,6 +39,7 @@ func JoinGroups(ends []GroupEnd) (*Report, error) {
 	joined := *ends[0].Report
 	joined.TakeClients(&merged)
 	joined.Group, joined.Wire, joined.Costs, joined.Stages = 0, nil, nil, nil
+	joined.Breakdown = nil
 	joined.Learners, joined.Problems, joined.Notes = nil, nil, nil
 	joined.Cores, joined.Sockets, joined.Nodes = nil, nil, nil
 	joined.ValuesPerS, joined.MbitPerS, joined.Instances, joined.FramesPerValue = 0, 0, 0, 0
@@ -68,6 +69,12 @@ func (r *Report) add(one *Report) {
 	r.Reordered += one.Reordered
 	r.Equal = r.Equal && one.Equal
 	r.Voting = min(r.Voting, one.Voting)
+	if one.OutageMs.Max > r.OutageMs.Max {
+		r.OutageMs = one.OutageMs
+	}
+	if one.Timeline != nil {
+		one.Timeline.Group = one.Group
+	}
 	for _, l := range one.Learners {
 		l.Group = one.Group
 		r.Learners = append(r.Learners, l)

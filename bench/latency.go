@@ -8,16 +8,20 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Range and precision of a histogram of latencies: 1 ns to a minute, three significant digits. It
-// takes about 220 KiB.
+// Range and precision of a histogram of latencies: 1 ns to a year, three significant digits. It
+// takes about 370 KiB.
 const (
 	lowestNs      = 1
-	highestNs     = 60e9
+	highestNs     = 365 * 24 * 3600e9
 	digits        = 3
 	subBucketBits = 11 // HdrHistogram's for three digits: 2,048 steps to each power of two
 )
 
 func newHistogram() *hdrhistogram.Histogram { return hdrhistogram.New(lowestNs, highestNs, digits) }
+
+func newSparseHistogram() *hdrhistogram.PackedHistogram {
+	return hdrhistogram.NewPacked(lowestNs, highestNs, digits)
+}
 
 // correct adds src to dst and corrects it for coordinated omission, as HdrHistogram's
 // copyCorrectedForCoordinatedOmission does: for each v > intervalNs it also adds v-interval,

@@ -69,7 +69,7 @@ func TestStallsAreCorrectedQuickly(t *testing.T) {
 	record(h, 60e9, 100)
 	c := newHistogram()
 	correct(c, h, 10) // 600e9 missing values: one by one they would take an hour
-	if n := c.TotalCount(); n != 600e9 {
+	if n := c.TotalCount(); n != h.Max()/10*100 {
 		t.Errorf("%d values", n)
 	}
 }

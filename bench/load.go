@@ -41,6 +41,8 @@ const (
 // A session gets no more values after one failed or the session was lost, until the client opens
 // another in its place.
 type Load struct {
+	Notes *StageNotes // of its loop; they get the due times of an open loop. nil: no tracing
+
 	cfg      LoadConfig
 	client   *client.Client  // as of the first Fill
 	before   client.Counters // at that time
@@ -61,6 +63,7 @@ type Load struct {
 	now       paxos.Time // of the last Fill, or of the one that finished the load
 	held      bool       // see Hold
 	stopped   bool
+	extended  bool // see missedMeasurement
 	finished  bool
 	open      int
 	dead      int
@@ -71,6 +74,8 @@ type Load struct {
 	account   *Account
 	recent    *hdrhistogram.Histogram // the current interval; nil without a Progress
 	stalls    stalls
+	intervals *intervals
+	pauses    *pauses
 }
 
 // session has the answered sequences of one session, as a prefix and a bitmap past it.
@@ -111,7 +116,7 @@ func NewLoad(cfg LoadConfig) (*Load, error) {
 	l := &Load{
 		cfg: cfg, sessions: make([]session, cfg.Sessions), waiting: make([]int32, cfg.Sessions),
 		value: make([]byte, cfg.Size), end: never,
-		account: NewAccount(0),
+		account: NewAccount(0), intervals: newIntervals(), pauses: newPauses(),
 	}
 	for s := range l.sessions {
 		l.sessions[s] = session{first: 1, next: 1, below: 1}
@@ -141,15 +146,11 @@ func (l *Load) Done(now paxos.Time, o *client.Outcome) {
 	e.missing++
 	e.answer(o.Sequence)
 	if o.Status == paxos.StatusDelivered {
-		l.stalls.answer(now)
 		began := o.Submitted
 		if l.arrivals != nil {
 			began = *l.arrivals.of(o.Session, o.Sequence)
 		}
-		took := l.account.Answer(began, now, 1)
-		if l.recent != nil {
-			record(l.recent, took, 1)
-		}
+		l.measure(began, now)
 	} else {
 		l.fail(e, o.Sequence)
 	}
@@ -162,7 +163,24 @@ func (l *Load) Done(now paxos.Time, o *client.Outcome) {
 	}
 	l.submit(now, int32(o.Session))
 	if l.missedMeasurement() && !e.dead {
-		l.submitOne(now, now, int32(o.Session))
+		l.extended = l.submitOne(now, now, int32(o.Session))
+	}
+}
+
+// measure records the answer to a value that was submitted, or due, at began.
+func (l *Load) measure(began, now paxos.Time) {
+	from := l.account.From
+	took := l.account.Answer(began, now, 1)
+	l.pauses.fastestNs = min(l.pauses.fastestNs, took)
+	if now != l.pauses.answeredAt {
+		l.stalls.answer(now)
+		l.pauses.answer(now, from, l.client.Proposer())
+	}
+	if began >= from {
+		l.intervals.record(now-from, took)
+	}
+	if l.recent != nil {
+		record(l.recent, took, 1)
 	}
 }
 
@@ -211,6 +229,9 @@ func (l *Load) submitOne(now, began paxos.Time, s int32) bool {
 	}
 	e.next++
 	e.missing--
+	if l.open == 0 {
+		l.pauses.await(began)
+	}
 	l.open++
 	l.budget--
 	if began >= l.account.From {
@@ -248,6 +269,7 @@ func (l *Load) Fill(now paxos.Time, c *client.Client) {
 	}
 	if !l.finished {
 		l.now = now
+		l.pauses.step(now)
 	}
 	if n := c.Changes(); n != l.changes {
 		l.changes = n
@@ -276,6 +298,7 @@ func (l *Load) Fill(now paxos.Time, c *client.Client) {
 			l.account.Last = now // a run without a duration includes the wait
 		}
 	}
+	l.pauses.stepDue = max(now, min(l.Deadline(), c.Deadline()))
 }
 
 // await starts the wait for the first session.

@@ -318,14 +318,11 @@ func TestLatencyIsFromSubmissionToAnswer(t *testing.T) {
 	m := mustMerge(t, r.result())
 	for _, c := range []struct{ got, want int64 }{
 		{m.Measured.Min(), 2e3}, {m.Measured.ValueAtPercentile(50), 50e3},
-		{m.Measured.ValueAtPercentile(75), 7e6}, {m.Measured.Max(), 60e9},
+		{m.Measured.ValueAtPercentile(75), 7e6}, {m.Measured.Max(), 100e9},
 	} {
 		if !m.Measured.ValuesAreEquivalent(c.got, c.want) {
 			t.Errorf("measured %d ns, want %d", c.got, c.want)
 		}
-	}
-	if m.Clamped != 1 {
-		t.Errorf("%d answers over a minute, want 1", m.Clamped)
 	}
 }
 

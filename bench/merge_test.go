@@ -23,7 +23,9 @@ func TestMergeJoinsClients(t *testing.T) {
 	for _, values := range []uint64{100, 300} {
 		r := newRig(t, LoadConfig{Sessions: 2, Outstanding: 5, Size: 64, Values: values})
 		r.finish(1000)
-		text, err := json.Marshal(r.result()) // as it comes from another process
+		want := r.result()
+		want.Timeline = nil             // see TestTimelineInFiles
+		text, err := json.Marshal(want) // as it comes from another process
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -31,7 +33,7 @@ func TestMergeJoinsClients(t *testing.T) {
 		if err := json.Unmarshal(text, &back); err != nil {
 			t.Fatal(err)
 		}
-		if want := r.result(); !reflect.DeepEqual(back, want) {
+		if !reflect.DeepEqual(back, want) {
 			t.Fatalf("through JSON %+v, want %+v", back, want)
 		}
 		results = append(results, back)

@@ -17,6 +17,8 @@ type Node struct {
 	Activity  *control.Activity `json:"activity"`        // between the two; nil: unknown
 	Values    uint64            `json:"values"`          // that the client got delivered meanwhile
 	Restarted bool              `json:"restarted,omitempty"`
+	// Of a server: the values that the cluster delivered for other clients meanwhile, at least.
+	OtherValues uint64 `json:"other_values,omitempty"`
 	// It answered an earlier survey of the client, but not the one after this run.
 	Stopped bool `json:"stopped,omitempty"`
 	// It leads, with another ballot than at its last survey before this run.
@@ -49,6 +51,14 @@ func (n *Node) Since(earlier, latest *control.Survey) {
 	default:
 		n.Restarted = n.Restarted || latest.Incarnation != earlier.Incarnation
 		n.Elected = latest.Ballot != 0 && latest.Ballot != earlier.Ballot
+	}
+}
+
+// CountOtherValues sets OtherValues, given by how many values the cluster's log has grown, and how
+// many of them may be the measuring client's.
+func (n *Node) CountOtherValues(all, own uint64) {
+	if n.Activity != nil && !n.isClient() {
+		n.OtherValues = all - min(all, own)
 	}
 }
 
@@ -104,7 +114,7 @@ func activityRows(title string, nodes []Node) [][]string {
 			return nil
 		}
 		return []string{percent(shareOf(a.BusyNs, a.Ns)),
-			fine(shareOf(a.BusyNs, int64(n.Values)) / 1e3),
+			fine(shareOf(a.BusyNs, int64(n.Values+n.OtherValues)) / 1e3),
 			decimals(float64(a.LongestPauseNs) / 1e3), grouped(float64(a.Drops)),
 			grouped(float64(a.Retransmissions)), grouped(float64(a.Slow))}
 	})

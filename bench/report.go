@@ -59,7 +59,7 @@ type Report struct {
 	LatencyUs           Latency `json:"latency_us"`
 	LatencyCorrectedUs  Latency `json:"latency_corrected_us"`  // corrected for coordinated omission
 	CorrectedIntervalUs float64 `json:"corrected_interval_us"` // with this expected interval
-	// answers later than a minute, counted as one minute
+	// answers that a release up to 0.10 counted as one minute, although they came later
 	LatencyClamped uint64 `json:"latency_clamped"`
 	// of LatencyUs, as in ClientResult; set by WriteJSON
 	HistogramV2 string `json:"histogram,omitempty"`
@@ -92,6 +92,8 @@ type Report struct {
 
 	// missing if no value was sampled. The last stage is end to end, client to client
 	Stages []Stage `json:"stages,omitempty"`
+	// of a client with --stages that loaded a running cluster
+	Breakdown *Breakdown `json:"breakdown,omitempty"`
 
 	HeartbeatMs     float64 `json:"heartbeat_ms"`
 	LeaderTimeoutMs float64 `json:"leader_timeout_ms"`
@@ -102,7 +104,8 @@ type Report struct {
 	Restarts   int           `json:"restarts"`    // of all that were killed
 	LeadsMs    FailoverTimes `json:"leads_ms"`    // from the signal until another proposer leads
 	FailoverMs FailoverTimes `json:"failover_ms"` // to the next delivered value
-	// to the end of the longest time without an answer
+	// to the end of the longest time without an answer; if no leader was killed or paused on
+	// purpose, the lengths of the Timeline's pauses
 	OutageMs  FailoverTimes `json:"outage_ms"`
 	Failovers []Failover    `json:"failovers"`
 
@@ -132,6 +135,9 @@ type Report struct {
 	Group uint16 `json:"group,omitempty"` // set in the reports in Groups
 	// one for each of several groups; the rest of this report is then of all together
 	Groups []*Report `json:"groups,omitempty"`
+
+	// missing for several groups, which each have their own, and for loads of other systems
+	Timeline *Timeline `json:"timeline,omitempty"`
 
 	measured  *hdrhistogram.Histogram
 	corrected *hdrhistogram.Histogram
@@ -184,7 +190,11 @@ func (r *Report) TakeClients(m *Merged) {
 		r.LateSubmitUs = latencyOf(m.Late)
 	}
 	r.LatencyUs, r.LatencyCorrectedUs = latencyOf(m.Measured), latencyOf(m.Corrected)
-	r.CorrectedIntervalUs, r.LatencyClamped = microseconds(float64(m.IntervalNs)), m.Clamped
+	r.CorrectedIntervalUs = microseconds(float64(m.IntervalNs))
+	r.Timeline = m.Timeline
+	if m.Timeline != nil {
+		r.OutageMs = m.Timeline.PauseMs
+	}
 	r.measured, r.corrected = m.Measured, m.Corrected
 }
 
@@ -203,7 +213,10 @@ func (r *Report) WriteJSON(path string) (err error) {
 			return err
 		}
 	}
-	return WriteJSON(path, whole)
+	return WriteJSON(path, struct {
+		Kind string `json:"kind"`
+		*Report
+	}{kindRun, whole})
 }
 
 // withLists returns the report with empty lists in place of nil.

@@ -208,7 +208,10 @@ func TestHgrm(t *testing.T) {
 
 func TestTextIsForATerminal(t *testing.T) {
 	r := sampleReport(t)
-	r.DropRate, r.DupRate, r.Failed, r.LatencyClamped, r.NoSession = 0.05, 0.05, 3, 1, 1
+	r.DropRate, r.DupRate, r.Failed, r.NoSession = 0.05, 0.05, 3, 1
+	r.Timeline = &Timeline{Pauses: []Pause{{AtS: 1, Ms: 67, ClientMs: 60}}, PauseCount: 1,
+		ClientMs: 60}
+	r.Breakdown = &Breakdown{Samples: maxSamples, Slowest: Parts{UnknownUs: 1e6, ResendUs: 1}}
 	for _, report := range []*Report{r, new(Report)} {
 		var b strings.Builder
 		if err := report.Text(&b); err != nil {
@@ -233,7 +236,7 @@ func TestTextIsForATerminal(t *testing.T) {
 		"wp0 queue 0: afxdp, copy mode, native XDP program, ethernet, nodes 4 5 6", "commit 0123",
 		"20,000", "client and proposer share a loop", "measured", "corrected", "p99.99",
 		"drops 5 %", "1 proposer,",
-		"failed", "later than a minute", "sessions                1   1 of 2 clients had none",
+		"failed", "67.0 ms at 1.00 s", "sessions                1   1 of 2 clients had none",
 	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the text does not say %q:\n%s", want, b.String())

@@ -33,7 +33,7 @@ type ClientResult struct {
 	Clients     int    `json:"clients"`
 	NoSession   int    `json:"no_session"` // clients that never got one
 	Outstanding int    `json:"outstanding"`
-	// from the begin of the measurement to the last answer, at least the configured time
+	// of the measurement: see Account.DurationNs
 	DurationNs int64  `json:"duration_ns"`
 	Submitted  uint64 `json:"submitted"` // in the measurement
 	// of those, the delivered ones; the histogram also has the unanswered and the unsent ones
@@ -42,7 +42,6 @@ type ClientResult struct {
 	Failed     uint64 `json:"failed"` // answered as not delivered
 	Unanswered uint64 `json:"unanswered"`
 	Outage     bool   `json:"outage,omitempty"` // as in Report
-	Clamped    uint64 `json:"clamped"`          // later than a minute, counted as one
 	Retries    uint64 `json:"retries"`
 	Late       uint64 `json:"late"`
 	Refused    uint64 `json:"refused"`
@@ -61,6 +60,8 @@ type ClientResult struct {
 	LateHistogram string `json:"late_histogram,omitempty"`
 
 	Acknowledged []SessionAcks `json:"acknowledged"`
+
+	Timeline *Timeline `json:"timeline,omitempty"` // nil unless a Load has begun to measure
 }
 
 // Acked returns the acknowledgements so far, by session. It allocates.
@@ -97,13 +98,18 @@ func (e *session) above() []uint64 {
 
 // durationNs returns the length of the measurement.
 func (l *Load) durationNs(outage bool) int64 {
-	to := l.account.Last
-	if l.stopped && l.stoppedAt >= l.end {
-		to = max(to, l.end)
-	} else if outage {
-		to = max(to, l.now)
+	a := l.account
+	switch {
+	case l.stopped && l.stoppedAt >= l.end && !l.extended:
+		return a.DurationNs(l.end)
+	case outage:
+		return max(0, max(a.Last, l.now)-a.From)
+	case l.arrivals != nil && l.submitted > 0 && l.submitted == l.cfg.Values:
+		return a.DurationNs(l.arrivals.due())
+	case l.arrivals != nil:
+		return a.DurationNs(a.From)
 	}
-	return max(0, to-l.account.From)
+	return max(0, a.Last-a.From) // a closed loop was busy until its last answer
 }
 
 // Result returns the results. It allocates. Call it in Inspect or after the loop's end.
@@ -116,6 +122,7 @@ func (l *Load) Result(node paxos.NodeID) (ClientResult, error) {
 		DurationNs: l.durationNs(outage), Submitted: l.submitted, Failed: l.failed,
 		Unanswered: uint64(l.open), Outage: outage, Behind: unsent, Acknowledged: l.Acked(),
 	}
+	r.Timeline = l.timeline(outage, ages)
 	slots := l.served * l.cfg.Outstanding
 	if l.arrivals != nil {
 		if err := l.arrivals.result(&r); err != nil {
@@ -145,7 +152,6 @@ type Merged struct {
 	Failed       uint64
 	Unanswered   uint64
 	Outage       bool
-	Clamped      uint64
 	Retries      uint64
 	Bytes        uint64 // of the values
 	IntervalNs   int64  // as in ClientResult; the mean over clients, weighted by values
@@ -157,6 +163,7 @@ type Merged struct {
 	Measured     *hdrhistogram.Histogram
 	Corrected    *hdrhistogram.Histogram
 	Acknowledged []SessionAcks
+	Timeline     *Timeline // nil for several clients
 }
 
 // Merge joins results. Each client's histogram is corrected by its own interval.
@@ -190,11 +197,13 @@ func Merge(results []ClientResult) (Merged, error) {
 		m.Failed += r.Failed
 		m.Unanswered += r.Unanswered
 		m.Outage = m.Outage || r.Outage
-		m.Clamped += r.Clamped
 		m.Retries += r.Retries
 		m.Bytes += r.Values * uint64(r.Size)
 		weighted += float64(r.IntervalNs) * float64(r.Values)
 		m.Acknowledged = append(m.Acknowledged, r.Acknowledged...)
+	}
+	if len(results) == 1 {
+		m.Timeline = results[0].Timeline
 	}
 	if m.Values > 0 {
 		m.IntervalNs = int64(weighted / float64(m.Values))

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 )
@@ -48,35 +47,4 @@ func (s *Scenario) AddNote(series, note string) {
 		return
 	}
 	s.Notes = append(s.Notes, series+": "+note)
-}
-
-// JoinRepeats treats the files of a client that have the same configuration as rounds of one
-// measurement. `bench compare` pairs the resulting points by their names.
-func (s *Scenario) JoinRepeats() {
-	if !s.IsOfClient() {
-		return
-	}
-	joined := Scenario{Name: s.Name}
-	var kinds []Config
-	rounds := map[string]int{}
-	for _, points := range s.bySeries() {
-		kind := points[0].Config
-		if s.Name == SweepScenario {
-			kind.Clients = 0
-			kind.Outstanding = 0
-			kind.RatePerS = 0
-		}
-		name := points[0].setup
-		if name == "" {
-			if !slices.Contains(kinds, kind) {
-				kinds = append(kinds, kind)
-			}
-			name = fmt.Sprint("file-", slices.Index(kinds, kind)+1)
-		}
-		rounds[name]++
-		for _, p := range points {
-			joined.AddRound(name, rounds[name], []Point{*p})
-		}
-	}
-	s.Points = joined.Points
 }

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,42 +16,63 @@ const RunsScenario = "runs"
 // IsOfClient reports whether a client measured the scenario, on a cluster of any machines.
 func (s *Scenario) IsOfClient() bool { return s.Name == RunsScenario || s.Name == SweepScenario }
 
-// addFile adds the file of a client to the suite. That is a Report, the Point of a floor's client,
-// or a sweep. It reports false for any other file. all has the paths of all files.
-func (s *Suite) addFile(path string, all []string) (bool, error) {
-	text, err := ReadText(path)
-	if err != nil {
-		return false, err
+// asSuite decodes a file. A single run becomes a suite with one point.
+func (f *resultFile) asSuite() (*Suite, error) {
+	if f.kind == kindSuite {
+		return f.suite()
+	}
+	s := &Suite{Scenarios: []Scenario{
+		{Name: RunsScenario, Title: "one run from each file", Points: make([]Point, 1)}}}
+	sc := &s.Scenarios[0]
+	p := &sc.Points[0]
+	if f.kind == kindPoint {
+		err := f.decode(p)
+		if err == nil && len(p.Runs) == 0 {
+			err = fmt.Errorf("bench: %s %w", f.path, errNoResult)
+		}
+		return s, err
 	}
 	var r Report
-	var sweep Suite
-	file := Scenario{Name: RunsScenario, Title: "one run from each file", Points: make([]Point, 1)}
-	switch p := &file.Points[0]; {
-	case json.Unmarshal(text, &r) == nil && r.Load != "":
-		r.measured, err = mergeEncoded(newHistogram(), r.HistogramV2)
-		if err == nil {
-			*p, err = r.Point("wirepaxos")
-		}
-		if err != nil {
-			return false, fmt.Errorf("bench: %s has no readable histogram: measure again with "+
-				"this version", path)
-		}
-		s.Machine = r.Machine
-	case json.Unmarshal(text, &sweep) == nil && sweep.Schema == SuiteSchema &&
-		len(sweep.Scenarios) == 1 && sweep.Scenarios[0].Name == SweepScenario:
-		file, s.Machine = sweep.Scenarios[0], sweep.Machine
-	case json.Unmarshal(text, p) != nil || len(p.Runs) == 0:
-		return false, nil
+	err := f.decode(&r)
+	if err != nil {
+		return nil, err
+	}
+	r.measured, err = mergeEncoded(newHistogram(), r.HistogramV2)
+	if err == nil {
+		*p, err = r.Point("wirepaxos")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("bench: %s has no readable histogram: measure again with this "+
+			"version", f.path)
+	}
+	s.Machine, p.Runs[0].Timelines = r.Machine, r.timelines()
+	if r.Outage {
+		sc.Notes = append(sc.Notes, r.failure().Error())
+	}
+	if r.LatencyClamped > 0 {
+		sc.Notes = append(sc.Notes, "the release that measured this counted "+
+			count(int(r.LatencyClamped), "later answer")+" as one minute")
+	}
+	return s, nil
+}
+
+// addClient adds the scenario of a client's file to the suite. all has the paths of all files.
+func (s *Suite) addClient(file *Suite, path string, all []string) {
+	if file.Kernel != "" { // a floor's client names no machine
+		s.Machine = file.Machine
 	}
 	if info, err := os.Stat(path); err == nil {
 		s.Began = info.ModTime() // a run records no date
 	}
-	suffix := ""
-	if r.Outage {
-		suffix, file.Notes = ", outage", []string{r.failure().Error()}
+	sc, suffix := &file.Scenarios[0], ""
+	if sc.Name == RunsScenario && slices.ContainsFunc(sc.Points, endedInOutage) {
+		suffix = ", outage"
 	}
-	s.addSeries(&file, runName(path, all), suffix, len(all) == 1)
-	return true, nil
+	s.addSeries(sc, runName(path, all), suffix, len(all) == 1)
+}
+
+func endedInOutage(p Point) bool {
+	return slices.ContainsFunc(p.Runs, func(r Run) bool { return r.Outage })
 }
 
 // addSeries adds the points of a file to the scenario of their kind. They are one series with the

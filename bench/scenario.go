@@ -26,7 +26,9 @@ func (r *Report) Run(round int) (Run, error) {
 		corrected := r.LatencyCorrectedUs
 		run.LatencyCorrectedUs = &corrected
 	}
-	run.Stages = r.Stages
+	run.Stages, run.Outage = r.Stages, r.Outage
+	run.Breakdown = r.Breakdown
+	run.Timelines = withoutIntervals(r.timelines())
 	switch {
 	case len(run.Problems) == 0 && !r.Equal:
 		run.Problems = []string{"the learners did not deliver the same"}
@@ -105,6 +107,7 @@ func JoinRuns(runs []Run) (Run, error) {
 		joined.Values += r.Values
 		joined.ValuesPerS += r.ValuesPerS
 		joined.Behind += r.Behind
+		joined.Outage = joined.Outage || r.Outage
 		joined.Costs.add(&r.Costs)
 		for _, p := range r.Problems {
 			joined.Problems = append(joined.Problems, fmt.Sprintf("group %d: %s", i+1, p))

@@ -118,6 +118,9 @@ func (s *Scenario) Remarks() (lines []string) {
 		if p.Failed != "" {
 			lines = append(lines, p.Name+": "+p.Failed)
 		}
+		if !s.IsOfClient() && endedInOutage(*p) {
+			lines = append(lines, p.Name+": a run ended in an outage: its latencies are too low")
+		}
 		for _, line := range notQuietWarnings(p.Cores, p.Nodes) {
 			lines = addNew(lines, line)
 		}
@@ -141,6 +144,7 @@ func (s *Scenario) Remarks() (lines []string) {
 			lines = addNew(lines, p.Series+": "+p.Unlike)
 		}
 	}
+	lines = slices.Concat(lines, s.pauseRemarks(), s.breakdownRemarks())
 	if len(s.ratioRows()) > 1 {
 		lines = append(lines, ratio.Legend)
 	}
@@ -175,7 +179,7 @@ func (s *Scenario) Tables(width int) (tables [][][]string) {
 			tables = append(tables, rows)
 		}
 	}
-	return append(tables, s.nodeTables()...)
+	return slices.Concat(tables, s.breakdownTables(), s.nodeTables())
 }
 
 func (s *Scenario) pointRows(width int) [][]string {

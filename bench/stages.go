@@ -13,7 +13,8 @@ import (
 )
 
 // Latency breakdown: each process records a timestamp (StageNote) when a sampled value passes one
-// of its roles, and JoinStages joins them. All processes must run on one host, with one clock.
+// of its roles, and JoinStages joins them. That needs one host, with one clock.
+// BreakDown uses the same notes on several hosts.
 //
 // A server's note has the time at which its role's step ended. A client's has the time at which
 // the step began, as its latencies do.
@@ -41,6 +42,10 @@ type StageNote struct {
 	At       paxos.Time   `json:"at"`
 	Node     paxos.NodeID `json:"node"`
 	Point    StagePoint   `json:"point"`
+	// Peer is the learner that answered, or at a learner the acceptor that completed the quorum.
+	Peer paxos.NodeID `json:"peer,omitempty"`
+	// HeldNs is how long the role held the value (holds.go); 0: unknown.
+	HeldNs int64 `json:"held_ns,omitempty"`
 }
 
 // StageNotes has the latest trace records of one loop. Only that loop may use it.
@@ -48,40 +53,70 @@ type StageNotes struct {
 	every uint64
 	n     uint64 // so far
 	ring  []StageNote
+
+	quorum int
+	holds  []hold
 }
 
 const stageRing = 1 << 16
 
 // NewStageNotes samples the values whose sequence is a multiple of every. Nothing is allocated
 // afterwards.
-func NewStageNotes(every int) (*StageNotes, error) {
+func NewStageNotes(every, quorum int) (*StageNotes, error) {
 	if every < 1 {
 		return nil, fmt.Errorf("bench: one value in %d cannot be sampled", every)
 	}
-	return &StageNotes{every: uint64(every), ring: make([]StageNote, stageRing)}, nil
+	return &StageNotes{every: uint64(every), ring: make([]StageNote, stageRing), quorum: quorum,
+		holds: make([]hold, holdTable)}, nil
+}
+
+// Step is a step of a role.
+type Step struct {
+	Began, Ended paxos.Time
+	Node         paxos.NodeID
+	Role         cluster.Roles
+	In           []paxos.Message
+	Out          *paxos.Outbox
+	Held         bool // Out.After waits for the acceptor's log: see Voted
 }
 
 // Observe notes the sampled values in the messages that a role got and sent in a step. Values in
 // fragments are not sampled.
-func (s *StageNotes) Observe(now paxos.Time, node paxos.NodeID, role cluster.Roles,
-	in []paxos.Message, out *paxos.Outbox) {
-	switch role {
+func (s *StageNotes) Observe(t *Step) {
+	switch t.Role {
 	case cluster.Client:
-		s.replies(now, node, StageAnswered, in)
-		s.batches(now, node, StageSubmitted, paxos.KindSubmit, out.Now)
+		s.eachReplied(t.In, func(m *paxos.Message, id valueID) {
+			s.note(t, StageAnswered, id).Peer = m.From
+		})
+		s.eachSampled(paxos.KindSubmit, t.Out.Now, func(_ *paxos.Message, id valueID) {
+			s.passedOn(s.note(t, StageSubmitted, id), 0, t.Role)
+		})
 	case cluster.Proposer:
-		s.batches(now, node, StageProposed, paxos.KindAccept, out.Now)
+		s.arrive(t, paxos.KindSubmit)
+		s.eachSampled(paxos.KindAccept, t.Out.Now, func(_ *paxos.Message, id valueID) {
+			s.passedOn(s.note(t, StageProposed, id), t.Node, t.Role)
+		})
 	case cluster.Acceptor:
-		s.batches(now, node, StageAccepted, paxos.KindAccept, in)
+		s.eachSampled(paxos.KindAccept, t.In, func(m *paxos.Message, id valueID) {
+			s.note(t, StageAccepted, id)
+			s.awaitVote(t, m.Instance)
+		})
+		if !t.Held {
+			s.Voted(t.Ended, t.Node, t.Out.After)
+		}
 	case cluster.Learner:
-		s.replies(now, node, StageDelivered, out.Now)
+		s.arrive(t, paxos.KindAccept)
+		s.countVotes(t)
+		s.eachReplied(t.Out.Now, func(_ *paxos.Message, id valueID) {
+			s.delivered(s.note(t, StageDelivered, id))
+		})
 	}
 }
 
-// batches records the sampled values in messages of one kind. If a proposer sends the same Accept
-// to several acceptors, only the first copy counts.
-func (s *StageNotes) batches(now paxos.Time, node paxos.NodeID, point StagePoint, kind paxos.Kind,
-	messages []paxos.Message) {
+// eachSampled visits the sampled values in messages of one kind. If a proposer sends the same
+// Accept to several acceptors, only the first copy counts.
+func (s *StageNotes) eachSampled(kind paxos.Kind, messages []paxos.Message,
+	visit func(*paxos.Message, valueID)) {
 	last, noted := paxos.Instance(0), false
 	for i := range messages {
 		m := &messages[i]
@@ -97,16 +132,14 @@ func (s *StageNotes) batches(now paxos.Time, node paxos.NodeID, point StagePoint
 		var v paxos.Value
 		for rest, ok := paxos.NextValue(m.Data, &v); ok; rest, ok = paxos.NextValue(rest, &v) {
 			if v.Kind == paxos.ValueData && v.Sequence%s.every == 0 {
-				s.note(StageNote{Client: uint64(v.Client), Sequence: v.Sequence, At: now,
-					Node: node, Point: point})
+				visit(m, valueID{uint64(v.Client), v.Sequence})
 			}
 		}
 	}
 }
 
-// replies notes the sampled values that replies report as delivered.
-func (s *StageNotes) replies(now paxos.Time, node paxos.NodeID, point StagePoint,
-	messages []paxos.Message) {
+// eachReplied visits the sampled values that replies report as delivered.
+func (s *StageNotes) eachReplied(messages []paxos.Message, visit func(*paxos.Message, valueID)) {
 	for i := range messages {
 		m := &messages[i]
 		if m.Kind != paxos.KindReply {
@@ -119,16 +152,19 @@ func (s *StageNotes) replies(now paxos.Time, node paxos.NodeID, point StagePoint
 			}
 			first, end := (r.First+s.every-1)/s.every*s.every, r.First+uint64(r.Count)
 			for sequence := first; sequence < end; sequence += s.every {
-				s.note(StageNote{Client: uint64(r.Client), Sequence: sequence, At: now, Node: node,
-					Point: point})
+				visit(m, valueID{uint64(r.Client), sequence})
 			}
 		}
 	}
 }
 
-func (s *StageNotes) note(n StageNote) {
-	s.ring[s.n%stageRing] = n
+// note adds a note, and returns its place in the ring.
+func (s *StageNotes) note(t *Step, point StagePoint, id valueID) *StageNote {
+	n := &s.ring[s.n%stageRing]
+	*n = StageNote{Client: id.Client, Sequence: id.Sequence, At: t.Ended, Node: t.Node,
+		Point: point}
 	s.n++
+	return n
 }
 
 // Notes returns a copy of the notes, by time. It allocates. Call it in Inspect or after the loop's

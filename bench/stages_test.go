@@ -47,31 +47,38 @@ func TestStageNotes(t *testing.T) {
 	}
 	fragment := accept(9, 1, stageBatch(client, 40))
 	fragment.Total++
-	s, err := NewStageNotes(10)
+	s, err := NewStageNotes(10, 2)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Observe(1, 9, cluster.Client, nil,
+	observe := func(now paxos.Time, node paxos.NodeID, role cluster.Roles, in []paxos.Message,
+		out *paxos.Outbox) {
+		s.Observe(&Step{Began: now, Ended: now, Node: node, Role: role, In: in, Out: out})
+	}
+	observe(1, 9, cluster.Client, nil,
 		&paxos.Outbox{Now: []paxos.Message{{Kind: paxos.KindSubmit, Data: batch}}})
 	// what it is told is no Accept of its own
-	s.Observe(2, 4, cluster.Proposer, accepts, &paxos.Outbox{Now: accepts})
-	s.Observe(3, 1, cluster.Acceptor, append(accepts[2:], fragment), &paxos.Outbox{})
-	s.Observe(4, 5, cluster.Learner, accepts, &paxos.Outbox{Now: replies})
-	s.Observe(5, 9, cluster.Client, replies, &paxos.Outbox{})
+	observe(2, 4, cluster.Proposer, accepts, &paxos.Outbox{Now: accepts})
+	observe(3, 1, cluster.Acceptor, append(accepts[2:], fragment), &paxos.Outbox{})
+	observe(4, 5, cluster.Learner, accepts, &paxos.Outbox{Now: replies})
+	observe(5, 9, cluster.Client, replies, &paxos.Outbox{})
 	want := []StageNote{
-		{client, 10, 1, 9, StageSubmitted}, {client, 20, 1, 9, StageSubmitted},
-		{client, 10, 2, 4, StageProposed}, {client, 20, 2, 4, StageProposed},
-		{client, 30, 2, 4, StageProposed},
-		{client, 30, 3, 1, StageAccepted},
-		{client, 10, 4, 5, StageDelivered}, {client, 20, 4, 5, StageDelivered},
-		{client, 10, 5, 9, StageAnswered}, {client, 20, 5, 9, StageAnswered},
+		{client, 10, 1, 9, StageSubmitted, 0, 0}, {client, 20, 1, 9, StageSubmitted, 0, 0},
+		{client, 10, 2, 4, StageProposed, 0, 0}, {client, 20, 2, 4, StageProposed, 0, 0},
+		{client, 30, 2, 4, StageProposed, 0, 0},
+		{client, 30, 3, 1, StageAccepted, 0, 0},
+		{client, 10, 4, 5, StageDelivered, 0, 0}, {client, 20, 4, 5, StageDelivered, 0, 0},
+		{client, 10, 5, 9, StageAnswered, 0, 0}, {client, 20, 5, 9, StageAnswered, 0, 0},
 	}
 	if got := s.Notes(); !slices.Equal(got, want) {
 		t.Errorf("notes %+v,\nwant %+v", got, want)
 	}
+	out := &paxos.Outbox{Now: slices.Concat(accepts, replies)}
 	step := func() {
-		s.Observe(6, 9, cluster.Client, replies, &paxos.Outbox{})
-		s.batches(6, 1, StageAccepted, paxos.KindAccept, accepts)
+		for _, role := range []cluster.Roles{cluster.Client, cluster.Proposer, cluster.Acceptor,
+			cluster.Learner} {
+			observe(6, 9, role, out.Now, out)
+		}
 	}
 	if n := testing.AllocsPerRun(100, step); n != 0 {
 		t.Errorf("noting allocates %.1f times", n)
@@ -82,7 +89,7 @@ func TestStageNotes(t *testing.T) {
 	if got := s.Notes(); len(got) != stageRing || got[0].At != 6 {
 		t.Errorf("%d notes are kept, the oldest at %d", len(got), got[0].At)
 	}
-	if _, err := NewStageNotes(0); err == nil {
+	if _, err := NewStageNotes(0, 2); err == nil {
 		t.Error("one in 0 was taken")
 	}
 }

@@ -89,7 +89,8 @@ func TestPackedSuite(t *testing.T) {
 
 func TestSuiteOfAnotherForm(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "suite.json")
-	for text, want := range map[string]string{"[": "is not what", `{"schema": 99}`: "schema 99"} {
+	for text, want := range map[string]string{"[": "is not what",
+		`{"kind": "suite", "schema": 99}`: "schema 99"} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -37,6 +37,7 @@ func (r *Report) Summary(w io.Writer) error {
 	outages(r.Kills+r.Pauses, "failovers", r.FailoverMs)
 	outages(r.AcceptorKills+r.AllKills, "kills", r.AcceptorStallMs)
 	outages(r.DiskHangs, "hangs", r.DiskStallMs)
+	r.timelineText(&b)
 	row(r.Hostile != nil, "hostile", "%v", r.Hostile)
 	row(r.Failed+r.Unanswered > 0, "warning", "%d values failed, %d unanswered", r.Failed,
 		r.Unanswered)

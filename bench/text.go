@@ -36,10 +36,15 @@ func (r *Report) Text(w io.Writer) error {
 
 func (r *Report) stages(b *strings.Builder) {
 	stagesText(b, r.Stages)
+	r.Breakdown.text(b)
 	for _, g := range r.Groups {
 		if len(g.Stages) > 0 {
 			fmt.Fprintf(b, "group %d, ", g.Group)
 			stagesText(b, g.Stages)
+		}
+		if g.Breakdown != nil {
+			fmt.Fprintf(b, "group %d:\n", g.Group)
+			g.Breakdown.text(b)
 		}
 	}
 }
@@ -238,10 +243,7 @@ func (r *Report) latencies(b *strings.Builder) {
 			decimals(r.CorrectedIntervalUs))
 		b.WriteString("  for each value in flight; measured: what this closed loop saw\n")
 	}
-	if r.LatencyClamped > 0 {
-		fmt.Fprintf(b, "  %d answers came later than a minute and count as one minute\n",
-			r.LatencyClamped)
-	}
+	r.timelineText(b)
 	b.WriteByte('\n')
 }
 

@@ -17,6 +17,8 @@ const (
 	minTimeShare = 0.01
 	// minFrameShare is the share of a node's frames from which delayed ones show in the tail.
 	minFrameShare = 0.001
+	// minValueShare is the share of the delivered values from which other clients disturb a run.
+	minValueShare = 0.01
 )
 
 // cause is one thing that spoils a run.
@@ -39,6 +41,7 @@ var causes = []cause{
 		func(n *Node, _ []Node) (float64, string) { return weightOf(n.Stopped), "" }},
 	{"The leader changed to", "unless a node failed, raise --leader-timeout, and measure again", "",
 		func(n *Node, _ []Node) (float64, string) { return weightOf(n.Elected), "" }},
+	{"Another client loaded", "stop that client, and measure again", "", otherLoad},
 	{"XDP ran in generic mode, outside the driver, on",
 		"run `wirepaxos doctor` there to see what keeps the program out of the driver",
 		"the findings about its host say what keeps the program out of the driver",
@@ -84,7 +87,8 @@ var causes = []cause{
 	{"A signal, page faults or Go's runtime stopped", "start it with --lock-memory and --gc off",
 		"free memory on its host, turn swapping off, and measure again",
 		ofTime(func(a *control.Activity) int64 { return a.RuntimeNs })},
-	{"A long pause stopped", "run `wirepaxos doctor --core N` there, and measure again",
+	{"A long pause stopped",
+		"unless it was suspended, run `wirepaxos doctor --core N` there; then measure again",
 		"see the findings about its host, and measure again", longPause},
 	{"Wake-ups or the scheduler delayed",
 		"pin each loop to a free core, with --core and --idle spin", "",
@@ -165,10 +169,20 @@ func stolenNs(a *control.Activity) int64 {
 	return max(a.HostNs, int64(shareOf(a.StealTicks, a.Ticks)*float64(a.Ns)))
 }
 
+// otherLoad finds values that the cluster delivered for other clients.
+func otherLoad(n *Node, _ []Node) (float64, string) {
+	share := shareOf(n.OtherValues, n.Values+n.OtherValues)
+	return share * weightOf(share >= minValueShare), percent(share) + " of the values"
+}
+
 // longPause finds a pause that no other warning explains.
 func longPause(n *Node, _ []Node) (float64, string) {
 	a := n.Activity
-	if a == nil || shareOf(max(a.OthersNs, stolenNs(a), a.RuntimeNs), a.Ns) >= minTimeShare {
+	if a == nil {
+		return 0, ""
+	}
+	takenNs := max(a.OthersNs, stolenNs(a), a.RuntimeNs)
+	if shareOf(takenNs, a.Ns) >= minTimeShare && takenNs >= a.LongestPauseNs/2 {
 		return 0, ""
 	}
 	ms := float64(a.LongestPauseNs) / 1e6
@@ -322,7 +336,7 @@ func (s *Scenario) Warnings() (lines []string) {
 	for _, w := range warningsOf(s.surveyed()) {
 		lines = append(lines, s.prefixFor(w.series)+w.text)
 	}
-	return lines
+	return append(lines, s.clientWarnings()...)
 }
 
 // prefixFor names the series that a sentence is about, unless it is about all.

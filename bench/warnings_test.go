@@ -65,6 +65,28 @@ func TestWarningNamesNodeAndCause(t *testing.T) {
 	}
 }
 
+func TestShortStallsExplainNoLongPause(t *testing.T) {
+	n := surveyedNode("client 4", func(s *control.Survey) {
+		s.Activity.OthersNs += 2e7
+		s.Activity.LongestPauseNs = 5e8
+	})
+	if weight, _ := longPause(&n, nil); weight == 0 {
+		t.Error("a pause of 500 ms is not named, beside stalls of 20 ms")
+	}
+}
+
+func TestOtherValuesShareTheCosts(t *testing.T) {
+	nodes := []Node{surveyedNode("acceptor 1", func(*control.Survey) {})}
+	nodes[0].CountOtherValues(5e5, 1e5)
+	got := warningsOf([]surveyed{{nodes: nodes}})
+	if len(got) != 1 || !strings.Contains(got[0].text, "acceptor 1 (80 % of the values)") {
+		t.Errorf("the warnings are %q", got)
+	}
+	if row := activityRows("", nodes)[1]; row[2] != "0.500" {
+		t.Errorf("%q, want 0.5 µs for each value of all clients", row)
+	}
+}
+
 func TestSilentNodeIsUnknown(t *testing.T) {
 	nodes := []Node{surveyedNode("a", func(*control.Survey) {}), NewNode("b", nil, nil, 1),
 		NewNode("c", &control.Survey{Setup: control.Setup{Kernel: "6.1", Idle: "spin"}}, nil, 1)}

@@ -10,6 +10,9 @@ type LoopTimes struct {
 	CoreWaitNs int64
 	// LongestGapNs is as in LoopStats, but since the last TakeTimes.
 	LongestGapNs int64
+	// OversleptNs is the longest time by which a sleep outlasted its timeout since the last
+	// TakeTimes, as it does if the process is stopped. It includes the cycle before the sleep.
+	OversleptNs int64
 }
 
 // loopTimes is updated after empty cycles only, so it costs a busy loop nothing.
@@ -18,6 +21,7 @@ type loopTimes struct {
 	counted      uint64 // LoopStats.BusyCycles at that time
 	busyNs       int64
 	earlierGapNs int64 // the longest gap before the last TakeTimes
+	oversleptNs  int64
 }
 
 // count ends a series of busy cycles, if there is one.
@@ -33,6 +37,7 @@ func (t *loopTimes) count(now int64, busyCycles uint64) {
 func (l *Loop) TakeTimes() LoopTimes {
 	l.times.count(Now(), l.stats.BusyCycles)
 	t := LoopTimes{BusyNs: l.times.busyNs, LongestGapNs: l.stats.LongestGapNs}
+	t.OversleptNs, l.times.oversleptNs = l.times.oversleptNs, 0
 	l.times.earlierGapNs, l.stats.LongestGapNs = max(l.times.earlierGapNs, t.LongestGapNs), 0
 	if l.monitor != nil {
 		t.CoreWaitNs = l.monitor.coreWaitNs.Load()

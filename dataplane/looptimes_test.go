@@ -49,3 +49,32 @@ func TestStatsOfASaturatedLoop(t *testing.T) {
 	}
 	loop.Stop()
 }
+
+// lateTask gives the loop a deadline, and is late itself, as if its process had been stopped.
+type lateTask struct {
+	countingTask
+	late time.Duration
+}
+
+func (t *lateTask) Deadline() int64 {
+	due := Now() + int64(time.Millisecond)
+	time.Sleep(t.late)
+	t.late = 0
+	return due
+}
+
+// The time that a sleep lasts beyond its timeout counts, although it is no gap between cycles.
+func TestOversleeping(t *testing.T) {
+	task := &lateTask{late: 20 * time.Millisecond}
+	loop := startLoop(t, LoopConfig{Core: NoCore, Idle: IdleBackoff}, task)
+	task.awaitCycles(t, backoffSpins+backoffYields+3)
+	var first, second LoopTimes
+	take := func() { first, second = loop.TakeTimes(), loop.TakeTimes() }
+	if err := loop.Inspect(take); err != nil {
+		t.Fatal(err)
+	}
+	if first.OversleptNs < 19e6 || second.OversleptNs != 0 {
+		t.Errorf("%+v, then %+v", first, second)
+	}
+	loop.Stop()
+}

@@ -380,6 +380,16 @@ func Decode(b []byte, m *Message) (rest []byte, drop Drop) { return wire.Decode(
 // CountAccepted returns how many instances a valid Accepted names in its Data.
 func CountAccepted(list []byte) (n int) { return wire.CountAccepted(list) }
 
+// NextAcceptedRange reads the first entry of a valid Accepted's Data: n instances from first on. It
+// also returns the rest. n is 0 at the end.
+func NextAcceptedRange(list []byte) (first Instance, n int, rest []byte) {
+	if len(list) < wire.AcceptedEntrySize {
+		return 0, 0, nil
+	}
+	r, _ := wire.AcceptedRangeAt(list)
+	return r.First, int(r.Count), list[wire.AcceptedEntrySize:]
+}
+
 // NextReplyRange reads the first entry of a Reply's Data and returns the rest.
 func NextReplyRange(data []byte) (r ReplyRange, rest []byte, ok bool) {
 	return wire.NextReplyRange(data)

@@ -37,7 +37,9 @@ type Result struct {
 	Changes []Change `json:"changes"`
 	OnlyA   []string `json:"only_a"` // points that B does not have
 	OnlyB   []string `json:"only_b"`
-	Left    []string `json:"left_out"` // scenarios, points and runs that failed, and why
+	Left    []string `json:"left_out"` // files, scenarios, points and runs, and why
+	// what spoiled runs that were compared
+	Warnings []string `json:"warnings"`
 }
 
 // Side is one of the two suites.
@@ -65,6 +67,7 @@ type Change struct {
 func Suites(a, b *bench.Suite) *Result {
 	r := &Result{A: sideOf(a), B: sideOf(b), Unlike: unlike(a, b), Changes: []Change{},
 		OnlyA: []string{}, OnlyB: []string{}, Left: append(left("A", a), left("B", b)...)}
+	r.Warnings = append(warnings("A", a), warnings("B", b)...)
 	before, after := placesOf(a), placesOf(b)
 	for _, p := range before {
 		if q := find(after, p.name); q != nil {
@@ -107,6 +110,7 @@ func placesOf(s *bench.Suite) (list []place) {
 		sc := &s.Scenarios[i]
 		for k := range sc.Points {
 			p := sc.Points[k].Sound()
+			p.Runs = slices.DeleteFunc(p.Runs, endedInOutage)
 			list = append(list, place{sc.Name + ": " + p.Name, sc.Name, p.Name, p.Config, []figure{
 				{"values/s", true, over(p, func(r *bench.Run) float64 { return r.ValuesPerS })},
 				{"p50 µs", false, over(p, func(r *bench.Run) float64 { return r.LatencyUs.P50 })},
@@ -133,6 +137,9 @@ func placesOf(s *bench.Suite) (list []place) {
 	}
 	return list
 }
+
+// endedInOutage reports whether a run's latencies are only a lower bound.
+func endedInOutage(r bench.Run) bool { return r.Outage }
 
 // over returns a figure for each run. It skips zeros, which mean not measured.
 func over(p *bench.Point, of func(*bench.Run) float64) (runs []float64) {
@@ -230,11 +237,25 @@ func orNone(value any) any {
 	return value
 }
 
+// warnings returns what spoiled the runs of a suite.
+func warnings(side string, s *bench.Suite) []string {
+	lines := []string{}
+	for i := range s.Scenarios {
+		for _, line := range s.Scenarios[i].Warnings() {
+			lines = append(lines, side+": "+line)
+		}
+	}
+	return lines
+}
+
 // left returns the parts of a suite that are not compared.
 func left(side string, s *bench.Suite) []string {
 	lines := []string{}
 	add := func(scenario *bench.Scenario, format string, args ...any) {
 		lines = append(lines, side+": "+scenario.Name+": "+fmt.Sprintf(format, args...))
+	}
+	for _, file := range s.LeftOut {
+		lines = append(lines, side+": "+file)
 	}
 	for i := range s.Scenarios {
 		sc := &s.Scenarios[i]
@@ -248,6 +269,10 @@ func left(side string, s *bench.Suite) []string {
 			}
 			if n := len(p.Runs) - len(p.Sound().Runs); n > 0 {
 				add(sc, "%s: %d of %d runs failed the check", p.Name, n, len(p.Runs))
+			}
+			sound := p.Sound().Runs
+			if n := len(sound) - len(slices.DeleteFunc(sound, endedInOutage)); n > 0 {
+				add(sc, "%s: %d of %d runs ended in an outage", p.Name, n, len(p.Runs))
 			}
 		}
 		for k := range sc.Failovers {

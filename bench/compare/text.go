@@ -42,6 +42,7 @@ func (r *Result) Text(w io.Writer) error {
 	section(&b, "Only in A:", r.OnlyA)
 	section(&b, "Only in B:", r.OnlyB)
 	section(&b, "Left out:", r.Left)
+	section(&b, "Warnings:", r.Warnings)
 	b.WriteString("\n" + r.count() + "\n")
 	_, err := io.WriteString(w, b.String())
 	return err

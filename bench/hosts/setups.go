@@ -132,6 +132,9 @@ func (m *measurement) jobs(s *setup, load rig.Load) ([]*job, error) {
 		} else {
 			j.Args = append(j.Args, "--insecure") // the values are made up
 		}
+		if m.Cluster.Stages > 0 && !s.floor {
+			j.Args = append(j.Args, "--stages", fmt.Sprint(m.Cluster.Stages))
+		}
 		if j.IsClient {
 			j.Args = append(j.Args, sweepFlags(load, s.steps)...)
 		} else if !s.floor {

@@ -35,6 +35,7 @@ var pageTemplate = template.Must(template.New("page").Parse(pageText))
 type view struct {
 	Style    template.CSS
 	Quick    bool
+	LeftOut  []string       // files
 	Suites   []*bench.Suite // of bench commands
 	Runs     *bench.Suite   // of clients, on any machines; nil: none
 	Findings []*finding
@@ -63,6 +64,7 @@ func Files(suites []*bench.Suite) ([]File, error) {
 			v.Suites = append(v.Suites, s)
 		}
 		v.Quick = v.Quick || s.Quick
+		v.LeftOut = append(v.LeftOut, s.LeftOut...)
 		for i := range s.Scenarios {
 			sc := section{Scenario: &s.Scenarios[i], ID: slug(s.Scenarios[i].Name)}
 			if ids[sc.ID]++; ids[sc.ID] > 1 {

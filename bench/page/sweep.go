@@ -15,7 +15,9 @@ func clientPlots(sc *bench.Scenario) ([]*chart, error) {
 	if sc.Name == bench.SweepScenario {
 		draw = sweepPlots
 	}
-	plots, err := draw(seriesOf(sc))
+	all := seriesOf(sc)
+	plots, err := draw(all)
+	plots = append(plots, timelinePlots(all)...)
 	caption := slices.DeleteFunc([]string{sc.SharedSettings(), sc.NetworkText()},
 		func(text string) bool { return text == "" })
 	for _, c := range plots {

@@ -194,7 +194,7 @@ func (l *load) result() (*bench.Run, error) {
 	open := uint64(len(l.slots) - len(l.idle))
 	c := bench.ClientResult{
 		Size: l.Size, Clients: 1, Outstanding: l.Outstanding,
-		DurationNs: max(l.end, l.account.Last) - l.account.From,
+		DurationNs: l.account.DurationNs(l.end),
 		Submitted:  l.account.Values() + open, Unanswered: open,
 	}
 	if err := l.account.Fill(&c, l.Outstanding); err != nil {

@@ -71,6 +71,9 @@ type clientLoop struct {
 	names         map[paxos.NodeID]string // see namesOf
 	before, after survey
 	earlier       map[paxos.NodeID]*control.Survey // the last answers in earlier steps of a sweep
+
+	notes     func() []bench.StageNote // of its loop; nil: no tracing
+	breakdown *bench.Breakdown         // of the load that has ended
 }
 
 // source is the node.Source of a client. A sweep replaces its load, on the loop.
@@ -195,7 +198,10 @@ func (c *clients) advance(h *Host) error {
 		return nil
 	}
 	if c.cfg.Survey {
-		c.eachBegun(func(l *clientLoop) { l.after = l.survey() })
+		c.eachBegun(func(l *clientLoop) {
+			l.after = l.survey()
+			l.breakdown = l.breakDown()
+		})
 	}
 	if s := c.cfg.Sweep; s != nil {
 		r, err := h.Report()
@@ -222,6 +228,7 @@ func (c *clients) nextStep(load Load) error {
 		if err != nil {
 			return err
 		}
+		next.Notes = l.load.Notes
 		l.progress = bench.NewProgress(next, dataplane.Now())
 		runtime.GC() // now, so that the last step's garbage causes none in this one
 		l.process.Inspect(func() { l.load.Load = next })
@@ -251,6 +258,7 @@ func (c *clients) look() (over bool, err error) {
 }
 
 func (l *clientLoop) look() error {
+	l.load.Collect()
 	events := l.load.Events()
 	if events == l.events { // nothing changed, so do not interrupt the loop
 		return nil
@@ -384,7 +392,7 @@ func (h *Host) Report() (*bench.Report, error) {
 		unknown = unknown || len(status.Learners) == 0
 		ends.groups = append(ends.groups, &outcome{cpu: h.clients.cpu, file: l.Spec.File,
 			results: []bench.ClientResult{result}, statuses: []*control.Status{status},
-			tallies: l.accounts(), nodes: c.nodes()})
+			tallies: l.accounts(), nodes: c.nodes(), breakdown: c.breakdown})
 	}
 	r, err := ends.report()
 	if err == nil && unknown {

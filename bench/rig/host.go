@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"wirepaxos/bench"
-	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -57,7 +56,8 @@ type hostLoop struct {
 	client  *clientLoop                   // nil: no client runs here
 	brake   *brake                        // nil: the disk cannot be made to hang
 
-	follower *replica.Follower // nil: no state machine
+	follower  *replica.Follower // nil: no state machine
+	stepEnded paxos.Time        // the latest traced step; owned by the loop
 }
 
 // OpenHost opens the ports of all loops. On an error nothing stays open.
@@ -139,22 +139,9 @@ func (l *hostLoop) prepare(h *Host, c *HostConfig, i int) (err error) {
 		}
 	}
 	if c.Stages > 0 {
-		l.notes, err = bench.NewStageNotes(int(c.Stages))
-		if err != nil {
-			return err
-		}
-		s.Observe = l.observe
+		return l.trace(c.Stages)
 	}
 	return nil
-}
-
-// observe traces a step. A client's records have the same times as its latencies.
-func (l *hostLoop) observe(t node.Stepped) {
-	now := dataplane.Now()
-	if t.Role == cluster.Client && l.client != nil {
-		now = l.client.now
-	}
-	l.notes.Observe(now, t.Node, t.Role, t.In, t.Out)
 }
 
 // attach instruments the open process and registers its control handlers.

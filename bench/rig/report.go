@@ -26,6 +26,8 @@ type outcome struct {
 	costs    *bench.Costs   // nil: not taken
 	stages   []bench.Stage  // empty without tracing
 
+	breakdown *bench.Breakdown // nil without tracing or surveys
+
 	earlier   []bench.SessionAcks // of clients that were killed
 	failovers []bench.Failover
 	restarts  int
@@ -80,6 +82,7 @@ func (o *outcome) report() (*bench.Report, error) {
 	}
 	r.Multicast = o.file.MulticastText()
 	r.Costs, r.Stages = o.costs, o.stages
+	r.Breakdown = o.breakdown
 	r.StealPercent = bench.StealSince(o.cpu)
 	r.TakeClients(&merged)
 	var learners []bench.LearnerEnd

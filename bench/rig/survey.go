@@ -21,6 +21,7 @@ import (
 type survey struct {
 	answers   map[paxos.NodeID]*control.Survey
 	delivered uint64 // values of the client when the round began
+	submitted uint64 // likewise
 }
 
 // namesOf names this process, and the others that have a server. The key is a node of each.
@@ -61,9 +62,29 @@ func (l *clientLoop) survey() (s survey) {
 			nodes |= paxos.SetOf(id)
 		}
 	}
-	l.process.Inspect(func() { s.delivered = l.process.Clients()[0].Counters.Delivered })
+	l.process.Inspect(func() {
+		c := &l.process.Clients()[0].Counters
+		s.delivered, s.submitted = c.Delivered, c.Submitted
+	})
 	s.answers = l.process.Survey(nodes)
 	return s
+}
+
+// logLength returns the number of values in the log of the learner that is furthest ahead.
+func (s *survey) logLength() (values uint64) {
+	for _, answer := range s.answers {
+		values = max(values, answer.Delivered)
+	}
+	return values
+}
+
+// growth returns by how many values the log has grown between the surveys, or 0 if that is unknown.
+func (l *clientLoop) growth() uint64 {
+	before, after := l.before.logLength(), l.after.logLength()
+	if before < l.before.delivered { // the client's learner did not answer, or is of release 0.10
+		return 0
+	}
+	return after - min(after, before)
 }
 
 // surveyBefore ends the warm-up of all groups once each has had its time, or has ended.
@@ -104,6 +125,7 @@ func (l *clientLoop) nodes() (nodes []bench.Node) {
 		n := bench.NewNode(name, before, after, l.after.delivered-l.before.delivered)
 		if l.after.answers != nil { // else the run was interrupted
 			n.Since(cmp.Or(l.earlier[id], before), after)
+			n.CountOtherValues(l.growth(), l.after.submitted-l.before.delivered)
 		}
 		nodes = append(nodes, n)
 	}
@@ -115,4 +137,5 @@ func (l *clientLoop) forgetSurveys() {
 	maps.Copy(l.earlier, l.before.answers)
 	maps.Copy(l.earlier, l.after.answers)
 	l.before, l.after = survey{}, survey{}
+	l.breakdown = nil
 }

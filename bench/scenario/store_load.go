@@ -240,7 +240,7 @@ func (w *window) counts(sent, answered int64) bool {
 		return false
 	}
 	first := w.ended.Load() == 0 && w.ended.CompareAndSwap(0, max(w.end, answered))
-	return first || answered <= w.end
+	return first || sent < w.end
 }
 
 // measure runs the load. If it fails or ctx ends after the first measured answer, the result so far
@@ -265,8 +265,9 @@ func (l *storeLoad) measure(ctx context.Context, address string, copies int,
 		accounts[0].Add(a)
 	}
 	r := &bench.ClientResult{Size: storeValueSize, Clients: l.clients,
-		Outstanding: l.clients * l.burst, DurationNs: min(w.ended.Load(), dataplane.Now()) - begin,
-		Unanswered: w.overdue.Load(), Outage: w.overdue.Load() > 0}
+		Outstanding: l.clients * l.burst,
+		DurationNs:  accounts[0].DurationNs(min(w.ended.Load(), dataplane.Now())),
+		Unanswered:  w.overdue.Load(), Outage: w.overdue.Load() > 0}
 	if err := accounts[0].Fill(r, r.Outstanding); err != nil {
 		return nil, err
 	}

@@ -28,10 +28,13 @@ the runs, the change in percent, and a verdict:
   no verdict      one of them has one run alone` + usage.More +
 			`The file of a client has one run of each load. To get a verdict, measure several
 times, and give each side as a directory of sweeps, or as files with commas.
-Files with the same settings count as runs of one set-up.
+Files with the same settings count as runs of one set-up, in whatever order they
+are given. Set-ups match by their settings, or else by their load.
 
-Go benchmarks are compared by ns/op. Runs that failed the check are left out.
-The exit status is 0 whatever the verdicts are.`,
+Go benchmarks are compared by ns/op. The comparison leaves out and names runs
+that failed the check or ended in an outage, copies of a file, and files in a
+directory that it cannot read. It repeats the warnings about the runs. The exit
+status is 0 whatever the verdicts are.`,
 		Example: `  wirepaxos bench peak --rounds 10 --json before.json   # then make a change
   wirepaxos bench peak --rounds 10 --json after.json
   wirepaxos bench compare before.json after.json
@@ -61,10 +64,8 @@ func compareSuites(a, b, path string) error {
 			return errors.New("bench compare: " + arg + " has several suites: name the file")
 		}
 		sides[i] = suites[0]
-		for k := range sides[i].Scenarios {
-			sides[i].Scenarios[k].JoinRepeats()
-		}
 	}
+	bench.JoinRepeats(sides[0], sides[1])
 	r := comparison.Suites(sides[0], sides[1])
 	if err := r.Text(os.Stdout); err != nil {
 		return err

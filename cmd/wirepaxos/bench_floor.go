@@ -102,6 +102,9 @@ func newFloorClient() *cobra.Command {
 				return errors.New("--rate, --values: the floor is a closed loop that ends by " +
 					"time: use --outstanding and --duration")
 			}
+			if l.hlog != "" {
+				return errors.New("--hlog: the floor keeps no latencies over time: use --hgrm")
+			}
 			sweep, err := l.completeSweep(&load)
 			if err != nil {
 				return err
@@ -133,7 +136,7 @@ func newFloorClient() *cobra.Command {
 func hideFromFloor(c *cobra.Command) {
 	for name := range strings.FieldsSeq(`no-bootstrap state-dir key control http batch multicast
 		heartbeat leader-timeout stages lock-memory dma-latency fifo gc strict quiet log
-		rate arrivals values progress experiment bootstrap insecure`) {
+		rate arrivals values progress experiment bootstrap insecure hlog`) {
 		_ = c.Flags().MarkHidden(name) // a replica lacks the load flags
 	}
 }
@@ -144,6 +147,7 @@ func (o *nodeFlags) openFloor(ctx context.Context, role cluster.Roles) (*rig.Flo
 	if err != nil {
 		return nil, err
 	}
+	o.warnOfUDP(f, role)
 	ids := []uint16{0}
 	if o.ids != "" || role == cluster.Client || f.Cluster != 0 {
 		ids, err = o.find(f, role)
@@ -172,7 +176,7 @@ func (o *loadFlags) finishFloor(r *bench.Report) error {
 	if err != nil {
 		return err
 	}
-	err = o.write(r, func(path string) error { return bench.WriteJSON(path, p) })
+	err = o.write(r, p.WriteJSON)
 	if err == nil && len(p.Runs[0].Problems) > 0 {
 		return bench.Failed("%s", p.Runs[0].Problems[0])
 	}

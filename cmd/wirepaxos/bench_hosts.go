@@ -123,6 +123,8 @@ func addHostsLoad(c *cobra.Command, config *hosts.Config) {
 	f.StringVar(&cl.StateDir, "state-dir", cl.StateDir,
 		"directory on the hosts for the logs of --storage wal, which are removed again")
 	f.DurationVar(&cl.LeaderTimeout, "leader-timeout", cl.LeaderTimeout, "election timeout")
+	f.UintVar(&cl.Stages, "stages", 0,
+		"time one value in this many at each role, and show where the time went")
 	addFrames(f, cl)
 	f.Lookup("link").Usage += "; unless it is given, udp4 where raw frames are dropped"
 	addIdle(f, (*string)(&cl.Idle))
@@ -180,7 +182,7 @@ func chooseHostsOut(out string) (string, error) {
 // printHosts prints the table of the set-ups, the notes, and how to run the best.
 func printHosts(w io.Writer, r *hosts.Result) {
 	sc := &r.Suite.Scenarios[0]
-	fmt.Fprint(w, "\n", sc.OverviewText())
+	fmt.Fprint(w, "\n", sc.OverviewText(), sc.BreakdownText())
 	fmt.Fprintln(w)
 	for _, note := range sc.Notes { // those from the start have left the screen
 		fmt.Fprintln(w, "* "+note)

@@ -23,11 +23,12 @@ func newBenchReport() *cobra.Command {
 Each plot is also an SVG file in plots/. It reads the output of the bench
 commands (--json or --out), and the --json files of client, demo and bench floor
 client. It prints what spoiled a run.` + usage.More +
-			`In a directory it reads every suite in *.json and *.json.gz. The latencies of
-single runs are drawn together, in plots/runs-histogram.svg and
-plots/runs-percentiles.svg. The files of --sweep are drawn together too, as
-latency against throughput, in plots/sweep-curve.svg. The page has the figures
-of every node.
+			`In a directory it reads every suite in *.json and *.json.gz, and names the files
+that it leaves out. The latencies of single runs are drawn together, in
+plots/runs-histogram.svg and plots/runs-percentiles.svg, and each against time
+in plots/runs-timeline-1.svg and so on. The files of --sweep are drawn together
+too, as latency against throughput, in plots/sweep-curve.svg. The page has the
+figures of every node.
 
 If bench peers has measured the deployed layout (a log on disk and a key), the
 page leads with it, and draws its latency histogram beside that of etcd/raft.`,
@@ -67,6 +68,9 @@ func writeReport(args []string, out string) error {
 	fmt.Printf("%s: the report of %s, with %d plots beside it\n",
 		filepath.Join(out, "index.html"), english.Count(len(suites), "suite"), len(files)-1)
 	for _, s := range suites {
+		for _, line := range s.LeftOut {
+			fmt.Println("left out: " + line)
+		}
 		for i := range s.Scenarios {
 			sc := &s.Scenarios[i]
 			for _, line := range append(sc.Differences(), sc.Warnings()...) {

@@ -92,7 +92,7 @@ func TestBadSuitesAreRefused(t *testing.T) {
 	tier.System(t)
 	dir, empty := t.TempDir(), t.TempDir()
 	writeSuite(t, filepath.Join(dir, "a.json"), 1)
-	writeSuite(t, filepath.Join(dir, "b.json"), 1)
+	writeSuite(t, filepath.Join(dir, "b.json"), 2)
 	broken := filepath.Join(empty, "broken.txt")
 	if err := os.WriteFile(broken, []byte("{"), 0o600); err != nil {
 		t.Fatal(err)

@@ -46,7 +46,7 @@ func (o *loadFlags) completeSweep(l *rig.Load) (*rig.LoadSweep, error) {
 	case o.sweep == "rate" && !given("rate"):
 		_ = o.flags.Set("rate", firstRate) // it is a number
 	}
-	for name := range strings.FieldsSeq("values hgrm csv via session-file linger") {
+	for name := range strings.FieldsSeq("values hgrm hlog csv via session-file linger") {
 		if given(name) {
 			return nil, fmt.Errorf("--%s is for a single run: leave it or --sweep out", name)
 		}

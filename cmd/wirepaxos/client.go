@@ -119,6 +119,7 @@ func newClient() *cobra.Command {
 		"keep running after the measurement, until a signal")
 	_ = f.MarkHidden("linger") // it exists
 	command.MarkFlagsMutuallyExclusive("via", "id")
+	command.MarkFlagsMutuallyExclusive("via", "hlog")
 	groupClientFlags(command)
 	return command
 }
@@ -150,4 +151,20 @@ func runClient(o *nodeFlags, l *loadFlags, c *rig.ClientConfig, check bool) erro
 		return err
 	}
 	return l.finish(h.(*rig.Host).Report())
+}
+
+// warnOfUDP tells a client with --interface, before it starts, that it will not measure AF_XDP. It
+// says nothing if --transport has asked for UDP.
+func (o *nodeFlags) warnOfUDP(f *cluster.File, role cluster.Roles) {
+	unasked := f.Transport == cluster.TransportUDP && !o.flags.Changed("transport")
+	if role != cluster.Client || o.iface == "" || !unasked {
+		return
+	}
+	cause := f.Name + " selects"
+	if o.source.List != "" {
+		cause = "IP addresses in --peers select"
+	}
+	warn("this measures the kernel's UDP, which %s, and not AF_XDP on %s. For AF_XDP, give all "+
+		"nodes and the client --transport afxdp --link udp4, or MAC addresses in --peers",
+		cause, o.iface)
 }

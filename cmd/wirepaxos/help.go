@@ -31,7 +31,7 @@ func groupRunFlags(c *cobra.Command, common string) {
 		path-mtu link-node`)
 	usage.GroupFlags(c, "Faults", `drop dup late delay kill-leader-every pause-leader-every
 		kill-acceptor-every kill-all-every hang-disk-every write-time stranger`)
-	usage.GroupFlags(c, "Output", "out json hgrm csv progress verbose")
+	usage.GroupFlags(c, "Output", "out json hgrm hlog csv progress verbose")
 }
 
 // groupClientFlags groups the flags of a command that loads a running cluster.
@@ -39,7 +39,7 @@ func groupClientFlags(c *cobra.Command) {
 	usage.GroupFlags(c, "Common", placeFlags+" sweep json")
 	usage.GroupFlags(c, "Load", `clients outstanding size rate arrivals steps duration values warmup
 		ready proposer via`)
-	usage.GroupFlags(c, "Output", "hgrm csv progress verbose")
+	usage.GroupFlags(c, "Output", "hgrm hlog csv progress verbose")
 	usage.GroupFlags(c, "Sessions", "session-file take-over")
 	groupNodeFlags(c)
 }

@@ -19,6 +19,7 @@ import (
 // loadFlags fill a rig.Load, and say where its results go.
 type loadFlags struct {
 	json, hgrm, csv string
+	hlog            string
 	sweep           string
 	steps           []int
 	progress        bool
@@ -56,6 +57,8 @@ func (o *loadFlags) add(flags *pflag.FlagSet, l *rig.Load) {
 	flags.StringVar(&o.hgrm, "hgrm", "",
 		"write the latency histogram to this file, in HdrHistogram's percentile format")
 	flags.StringVar(&o.csv, "csv", "", "write the latency histogram to this file, as percentile,value_us,count")
+	flags.StringVar(&o.hlog, "hlog", "",
+		"write the latencies over time to this file, as HdrHistogram's interval log")
 	flags.BoolVar(&o.progress, "progress", true, "show progress each second")
 }
 
@@ -80,7 +83,7 @@ func (o *loadFlags) complete(l *rig.Load) error {
 // checkResultFiles checks the files that flags name for results, so that no run is in vain.
 func checkResultFiles(flags *pflag.FlagSet) error {
 	named := map[string]string{}
-	for _, name := range []string{"json", "hgrm", "csv"} {
+	for _, name := range []string{"json", "hgrm", "hlog", "csv"} {
 		path, _ := flags.GetString(name) // empty if the command has no such flag
 		if err := bench.CheckFile(path); err != nil {
 			return fmt.Errorf("--%s %s: %w", name, path, err)
@@ -125,7 +128,7 @@ func (o *loadFlags) write(r *bench.Report, writeJSON func(path string) error) (e
 	for _, f := range []struct {
 		path  string
 		write func(string) error
-	}{{o.hgrm, r.WriteHgrm}, {o.csv, r.WriteCSV}, {o.json, writeJSON}} {
+	}{{o.hgrm, r.WriteHgrm}, {o.hlog, r.WriteHlog}, {o.csv, r.WriteCSV}, {o.json, writeJSON}} {
 		if f.path != "" {
 			err = errors.Join(err, f.write(f.path))
 		}

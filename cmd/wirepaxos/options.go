@@ -104,7 +104,8 @@ func (o *nodeFlags) add(c *cobra.Command) {
 	flags.StringArrayVar(&o.extra, "node", nil,
 		"a node that the file does not name, as ROLE@MAC, ROLE@IP or ROLE@IP:PORT; repeat it, the same on all nodes")
 	flags.UintVar(&o.stages, "stages", 0,
-		"timestamp one value in this many at each role, for \"wirepaxos demo --stages\"; 0: none")
+		"time one value in this many at each role; with it on all nodes, the client shows where "+
+			"the time went")
 	flags.BoolVar(&o.sampled, "sampled", false,
 		"write and check the bytes of one value in 16, for \"wirepaxos bench peers\"")
 	flags.DurationVar(&o.writeTime, "write-time", 0, "with --check, as in \"wirepaxos demo\"")

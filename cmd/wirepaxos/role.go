@@ -198,6 +198,7 @@ func (o *nodeFlags) prepare(role cluster.Roles) (files []*cluster.File, ids []ui
 	if err != nil {
 		return nil, nil, err
 	}
+	o.warnOfUDP(f, role)
 	if f.Cluster == 0 {
 		f, ids, err = o.found(f, role)
 	} else {

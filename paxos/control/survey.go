@@ -3,6 +3,8 @@
 package control
 
 import (
+	"encoding/json"
+
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/internal/ethtool"
@@ -19,6 +21,10 @@ type Survey struct {
 	Setup       Setup    `json:"setup"`
 	Activity    Activity `json:"activity"`
 	Ballot      uint64   `json:"ballot,omitempty"` // with which a proposer of the loop leads, or 0
+	// Delivered is the number of values in the log of the loop's learner, or 0.
+	Delivered uint64 `json:"delivered,omitempty"`
+	// Trace answers the query of a request, in a process that traces values for a measurement.
+	Trace json.RawMessage `json:"trace,omitempty"`
 }
 
 // Values of Setup.Key.
@@ -67,7 +73,7 @@ type Activity struct {
 	HostNs    int64 `json:"host_ns"`    // at least, in stalls by the hypervisor
 	RuntimeNs int64 `json:"runtime_ns"` // at least, in stalls by Go's runtime or page faults
 	// LongestPauseNs is the longest time between two cycles since the same client's last survey,
-	// without sleeps.
+	// without the planned part of a sleep.
 	LongestPauseNs int64 `json:"longest_pause_ns"`
 
 	Frames uint64 `json:"frames"`      // received
@@ -91,7 +97,7 @@ func (s *Survey) ReadLoop(loop *dataplane.Loop, ports ...dataplane.Port) {
 	s.Setup.NotQuiet = stats.NotQuiet
 	s.Activity = Activity{Ns: dataplane.Now(), BusyNs: times.BusyNs, OthersNs: times.CoreWaitNs,
 		HostNs: minStalledNs(away.Host), RuntimeNs: minStalledNs(away.Runtime),
-		LongestPauseNs: times.LongestGapNs}
+		LongestPauseNs: max(times.LongestGapNs, times.OversleptNs)}
 	if times.CoreWaitNs == 0 {
 		s.Activity.OthersNs = minStalledNs(away.Others)
 	}

@@ -24,12 +24,18 @@ const (
 // those that do not answer within about a second, as releases before 0.7 never do. It holds each
 // loop up for some ten microseconds, and returns early when the local loop ends.
 func (p *Process) Survey(nodes paxos.NodeSet) map[paxos.NodeID]*control.Survey {
+	return p.Trace(nodes, nil)
+}
+
+// Trace is Survey with a query that fits one frame. Processes with a Spec.Trace add their answer.
+func (p *Process) Trace(nodes paxos.NodeSet, query []byte) map[paxos.NodeID]*control.Survey {
 	n := p.node
 	n.admin.asking.Lock()
 	defer n.admin.asking.Unlock()
 	all := map[paxos.NodeID]*control.Survey{}
 	if own := nodes & n.here; own != 0 {
 		if s := p.readSurvey(own.Least()); s != nil {
+			s.Trace = p.answerQuery(query)
 			all[own.Least()] = s
 		}
 	}
@@ -41,7 +47,7 @@ func (p *Process) Survey(nodes paxos.NodeSet) map[paxos.NodeID]*control.Survey {
 		select {
 		case <-retry.C:
 			tries++
-			ask := func() { n.askSurveys(missing, token) }
+			ask := func() { n.askSurveys(missing, token, string(query)) }
 			if tries > surveyTries || p.loop.Inspect(ask) != nil {
 				return all
 			}
@@ -74,13 +80,21 @@ func (p *Process) serveSurveys(ctx context.Context) {
 				if s == nil {
 					continue
 				}
-				text, _ := json.Marshal(s) // it has only integers and strings
+				s.Trace = p.answerQuery([]byte(m.text))
+				text, _ := json.Marshal(s) // it has only integers, strings and JSON
 				last[m.from] = adminMessage{token: m.token, text: string(text)}
 			}
 			_ = p.loop.Inspect(func() { p.node.sendAnswer(m.from, last[m.from]) }) // it asks again
 			_ = wait.Sleep(ctx, surveyPause)
 		}
 	}
+}
+
+func (p *Process) answerQuery(query []byte) json.RawMessage {
+	if len(query) == 0 || p.spec.Trace == nil {
+		return nil
+	}
+	return p.spec.Trace(query)
 }
 
 // readSurvey reads the figures of this process for a node. It returns nil if the loop does not run.

@@ -35,18 +35,24 @@ type adminQueues struct {
 
 	surveys chan adminMessage     // requests; apart, so that clients cannot crowd operators out
 	pauses  [paxos.MaxNodes]int64 // the longest since each node's last survey; the loop owns them
+	traces  bool                  // the text of a request is a query for Spec.Trace
 }
 
-func (q *adminQueues) open() {
+func (q *adminQueues) open(traces bool) {
+	q.traces = traces
 	q.requests, q.answers = make(chan adminMessage, 8), make(chan adminMessage, 64)
 	q.surveys = make(chan adminMessage, 8)
 }
 
 // takeAdmin takes an Admin message from a server. A request must name this incarnation, so that one
-// from before a restart cannot be replayed. A client may only ask for a survey, which has no text.
+// from before a restart cannot be replayed. A client may only ask for a survey.
 func (n *Node) takeAdmin(m *paxos.Message) bool {
 	if m.Flags == adminSurvey {
-		n.toAdmin(adminMessage{from: m.From, flags: adminSurvey, token: m.Token})
+		request := adminMessage{from: m.From, flags: adminSurvey, token: m.Token}
+		if n.admin.traces {
+			request.text = string(m.Data)
+		}
+		n.toAdmin(request)
 		return true
 	}
 	if n.net.Roles(m.From)&cluster.Replica == 0 {

@@ -262,7 +262,7 @@ func TestAdminAtAFollower(t *testing.T) {
 // A request counts only from a server, and only for this incarnation of the receiver.
 func TestAdminRequestsAreNotReplayed(t *testing.T) {
 	n := newInternet(t, 1, true, cluster.LinkUDP4).startAll()[1].node
-	n.admin.open()
+	n.admin.open(false)
 	own := uint64(n.Incarnation())
 	for _, m := range []paxos.Message{{From: 4, Sequence: own}, {From: 2, Sequence: own - 1},
 		{From: 3, Sequence: own}} {

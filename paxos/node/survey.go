@@ -6,10 +6,10 @@ import (
 )
 
 // askSurveys sends the requests of Process.Survey.
-func (n *Node) askSurveys(nodes paxos.NodeSet, token uint64) {
+func (n *Node) askSurveys(nodes paxos.NodeSet, token uint64, query string) {
 	for ; nodes != 0; nodes &= nodes - 1 {
 		id := nodes.Least()
-		n.sendAdmin(id, adminMessage{flags: adminSurvey, token: token + uint64(id)})
+		n.sendAdmin(id, adminMessage{flags: adminSurvey, token: token + uint64(id), text: query})
 	}
 }
 
@@ -39,12 +39,16 @@ func (n *Node) readActivity(a *control.Activity, asker paxos.NodeID) {
 	}
 }
 
-// readProtocol adds whether a local proposer leads, and what protects the frames.
+// readProtocol adds whether a local proposer leads, the log's length, and what protects frames.
 func (n *Node) readProtocol(s *control.Survey) {
 	for _, r := range n.roles.proposers {
 		if ballot, leads := r.Leading(); leads {
 			s.Ballot = uint64(ballot)
 		}
+	}
+	for _, r := range n.roles.learners {
+		_, values, _ := r.Delivered()
+		s.Delivered = max(s.Delivered, values)
 	}
 	switch {
 	case n.net.Encrypts():
