@@ -1,6 +1,8 @@
 package check
 
 import (
+	"slices"
+
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )
@@ -94,7 +96,9 @@ func (c *trim) answered(a *Actor, voters *membership) (maxVotes int) {
 
 func (c *trim) check(a *Actor, low paxos.Instance) {
 	for _, id := range c.learners {
-		c.gone[id] = c.gone[id] || c.roster && !c.ledger.latest().voters().Has(id)
+		// A roster may drop a node while it has no vote, and a leader may adopt that roster late.
+		lacks := func(m membership) bool { return !m.voters().Has(id) }
+		c.gone[id] = c.gone[id] || c.roster && slices.ContainsFunc(c.ledger.memberships, lacks)
 		if c.delivered[id] < low && !c.gone[id] {
 			c.suite.Fail("trim",
 				"%v trims below %d, but learner %d, whose lease is valid, delivered only up to %d",
