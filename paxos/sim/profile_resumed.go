@@ -19,6 +19,7 @@ import (
 //   - "resumed": a process ends soon after it has used a nonce for a second text, and at once if
 //     its kernel reports the resumption.
 //   - "silent": such a process sends nothing once it knows.
+//   - "forgotten": an acceptor that has lost votes comes back only as a new member.
 
 const (
 	pausedMachines  = "paused machines"
@@ -105,12 +106,15 @@ func (h *history) resumeOne(v *server) {
 	}
 	snapshot := h.takeSnapshot(v)
 	sent := v.framesSent()
+	joinEpoch, high := v.acceptor().Seat(), v.acceptor().High()
 	writes := w.quiet && h.random.percent(60)
 	if writes {
 		h.writeAt(v)
 	}
 	w.run(w.now+10*s, func() bool { return v.framesSent() > sent })
-	w.pass(10*ms + h.random.below(pick(&h.random, 1, 1, 2*s)))
+	w.pass(h.random.below(pick(&h.random, 1, 1, 2*s)))
+	hasVoted := v.acceptor().High() > high
+	w.pass(10 * ms) // the peers hear of that
 	snapshot.restore()
 	h.suspend(snapshot.local, v)
 	if writes {
@@ -123,7 +127,17 @@ func (h *history) resumeOne(v *server) {
 		h.note(resumedAlone, v)
 	}
 	h.awaitEnd(v)
+	hasEnded := v.node.Err() != nil
 	h.restartResumed(v)
+	w.quiet = false
+	h.heal("a resumption")
+	if !w.over() && hasVoted && hasEnded && v.acceptor().Seat() == joinEpoch {
+		w.suite.Fail("forgotten", "%v has lost votes, and goes on in join epoch %d", v, joinEpoch)
+	}
+}
+
+func (v *server) acceptor() *paxos.Acceptor {
+	return roleOf[*paxos.Acceptor](v.machine, v.replicaID())
 }
 
 // writeAt has the client of a machine begin a write at once.

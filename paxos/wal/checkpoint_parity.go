@@ -68,7 +68,7 @@ func finishChunk(b []byte) {
 // feature level of the state allows that.
 func SaveCheckpoint(w io.Writer, s *paxos.LearnerState, application func(io.Writer) error) error {
 	head, _, _ := checkpoint.Read(s.Sessions, wire.Membership{})
-	if head.Level.Library < wire.LevelBadDisks {
+	if head.Level.Library < wire.LevelParity {
 		return WriteCheckpoint(w, s, application)
 	}
 	stripes := &stripeWriter{w: w, stripe: make([]byte, stripeSize), next: 1,

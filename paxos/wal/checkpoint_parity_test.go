@@ -93,8 +93,8 @@ const fullStripe = (stripeBlocks-1)*blockCapacity - 3*chunkHeader - stateHeader 
 
 func TestParityRepairsAnyBlock(t *testing.T) {
 	for _, size := range []int{0, 5000, fullStripe, fullStripe + 1} {
-		s := save(t, wire.LevelBadDisks, 7, size)
-		earlier := save(t, wire.LevelBadDisks, 6, size+BlockSize)
+		s := save(t, wire.LevelParity, 7, size)
+		earlier := save(t, wire.LevelParity, 6, size+BlockSize)
 		if size == fullStripe && len(s.file) != BlockSize+stripeSize+chunkHeader {
 			t.Fatalf("a full stripe takes %d bytes", len(s.file))
 		}
@@ -125,7 +125,7 @@ func TestParityRepairsAnyBlock(t *testing.T) {
 
 // Each flipped bit is repaired and reported, also in the bytes that tell the format.
 func TestParityRepairsAnyBit(t *testing.T) {
-	s := save(t, wire.LevelBadDisks, 7, 100)
+	s := save(t, wire.LevelParity, 7, 100)
 	for bit := range 8 * len(s.file) {
 		at := bit / 8
 		if inBlock := at % BlockSize; inBlock > 56 && inBlock < offBlockUsed && bit%251 != 0 {
@@ -142,7 +142,7 @@ func TestParityRepairsAnyBit(t *testing.T) {
 
 // Each stripe may have a bad block. Two in one stripe are damage, unless the disk may yet read one.
 func TestLimitsOfParity(t *testing.T) {
-	s := save(t, wire.LevelBadDisks, 7, 2*stripeSize)
+	s := save(t, wire.LevelParity, 7, 2*stripeSize)
 	last := len(s.file)/BlockSize - 1
 	for _, c := range []struct {
 		zeros, unreadable []int
@@ -177,7 +177,7 @@ func TestLimitsOfParity(t *testing.T) {
 }
 
 func TestHeldLevelHasNoParity(t *testing.T) {
-	s := save(t, wire.LevelBadDisks-1, 7, 5000)
+	s := save(t, wire.LevelParity-1, 7, 5000)
 	var plain bytes.Buffer
 	if err := WriteCheckpoint(&plain, &s.state, s.write); err != nil ||
 		!bytes.Equal(s.file, plain.Bytes()) {
@@ -188,7 +188,7 @@ func TestHeldLevelHasNoParity(t *testing.T) {
 // A release without parity reads chunks. It must find them intact, and stop at the level: it would
 // set a damaged file aside.
 func TestEarlierReleaseSeesTheLevel(t *testing.T) {
-	s := save(t, wire.LevelBadDisks, 7, stripeSize)
+	s := save(t, wire.LevelParity, 7, stripeSize)
 	old := &source{next: bytes.NewReader(s.file)}
 	chunks := &chunkReader{r: old, file: old}
 	if err := chunks.next(); err != nil {
@@ -206,14 +206,14 @@ func TestEarlierReleaseSeesTheLevel(t *testing.T) {
 
 func TestSpaceOfParity(t *testing.T) {
 	const size = 4 << 20
-	plain := len(save(t, wire.LevelBadDisks-1, 7, size).file)
-	if with := len(save(t, wire.LevelBadDisks, 7, size).file); with > plain+plain*3/100 {
+	plain := len(save(t, wire.LevelParity-1, 7, size).file)
+	if with := len(save(t, wire.LevelParity, 7, size).file); with > plain+plain*3/100 {
 		t.Errorf("%d bytes with parity, and %d without", with, plain)
 	}
 }
 
 func FuzzParity(f *testing.F) {
-	f.Add(save(f, wire.LevelBadDisks, 7, 100).file)
+	f.Add(save(f, wire.LevelParity, 7, 100).file)
 	f.Fuzz(func(_ *testing.T, file []byte) {
 		for at := BlockSize; at+BlockSize <= len(file); at += BlockSize {
 			if file[at]&1 == 0 {
@@ -226,7 +226,7 @@ func FuzzParity(f *testing.F) {
 
 // BenchmarkCheckpoint writes a state of small values to a synced file, and verifies it in memory.
 func BenchmarkCheckpoint(b *testing.B) {
-	for _, level := range []uint32{wire.LevelBadDisks - 1, wire.LevelBadDisks} {
+	for _, level := range []uint32{wire.LevelParity - 1, wire.LevelParity} {
 		s := save(b, level, 7, 64<<20)
 		path := filepath.Join(b.TempDir(), "checkpoint")
 		b.Run(fmt.Sprint("write/level=", level), func(b *testing.B) {

@@ -37,7 +37,7 @@ func (d badSectorDisk) ReadAt(b []byte, at int64) (int, error) {
 // A recovery needs no --keep for a bad sector in a checkpoint, and the new cluster's copy is whole.
 func TestCheckpointWithABadSector(t *testing.T) {
 	head := checkpoint.Head{Members: wire.Membership{Epoch: wire.FirstEpoch},
-		Level: paxos.Level{Library: wire.LevelBadDisks}}
+		Level: paxos.Level{Library: wire.LevelParity}}
 	var intact, copied bytes.Buffer
 	err := wal.SaveCheckpoint(&intact, &paxos.LearnerState{Instance: 7, Sessions: head.Append(nil)},
 		func(w io.Writer) error {

@@ -39,9 +39,8 @@ const LevelLongTicks = 7
 // by the replicated clock.
 const LevelPartsExpire = 8
 
-// LevelBadDisks is the library level from which nodes use the files and messages that guard against
-// a restored, damaged or moved disk.
-const LevelBadDisks = 9
+// LevelParity is the library level from which checkpoint files have parity.
+const LevelParity = 9
 
 // LevelEmptyTail is the library level from which the instances between a membership change and its
 // taking effect are empty, whatever was accepted in them.
