@@ -85,7 +85,7 @@ func isCutOff(args [][]byte) bool { return len(args) > 1 && string(args[1]) == c
 
 func inCutOffScript(args [][]byte) command {
 	return command{append([][]byte{[]byte("eval"), []byte(cutOff), []byte("0")}, args...),
-		func(_, b reply) bool { return strings.Contains(b.text, "the script ran for too long") }}
+		func(_, b reply) bool { return strings.Contains(b.text, "take too much memory") }}
 }
 
 // inScript wraps a command in an EVAL. It leaves scans alone, since servers page them differently.
