@@ -157,7 +157,8 @@ func TestIntervalsKeepEachValueAtItsTime(t *testing.T) {
 
 // The manual states a size, for the worst case that all latencies are equally likely.
 func TestSizeOfADay(t *testing.T) {
-	const perInterval, lowNs, highNs = 205 * 10_000_000, 10e3, 1e9 // ten million values a second
+	const perInterval = 205 * 10_000_000 // ten million values a second
+	const lowNs, highNs = 10e3, 1e9
 	random, h := seedtest.Rand(t), newSparseHistogram()
 	const buckets = 17 << (subBucketBits - 1)
 	for ns := int64(lowNs); ns < highNs; ns += ns >> subBucketBits {

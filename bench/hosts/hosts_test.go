@@ -127,6 +127,22 @@ func TestOnlySetupsThatPollDeferInterrupts(t *testing.T) {
 	}
 }
 
+func TestStagesAreTracedOnEveryHost(t *testing.T) {
+	m := fourHosts()
+	m.Cluster.Stages = 7
+	for _, s := range m.setups {
+		jobs, err := m.jobs(s, m.Cluster.Load)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, j := range jobs {
+			if strings.Contains(strings.Join(j.Args, " "), "--stages 7") == s.floor {
+				t.Errorf("%s: %s has %q", s.series, j.Name, j.Args)
+			}
+		}
+	}
+}
+
 func TestMeasurementAdaptsToTheHosts(t *testing.T) {
 	m := fourHosts()
 	m.hosts[2].facts.MTU = 1400
