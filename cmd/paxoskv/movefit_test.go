@@ -48,3 +48,19 @@ func TestImportsAndMaxMemory(t *testing.T) {
 	importing(t, writeFile(t, "a", appendOnly(overwrites...)), address, "--flush").
 		succeeds("has 1 key ")
 }
+
+// A string that a command may not allocate is refused before anything is deleted. One that it may
+// allocate is imported, although appending to it would exceed the budget.
+func TestImportOfLargeStrings(t *testing.T) {
+	tier.System(t)
+	address, _ := startAlone(t, "--max-memory", "86mb")
+	c, source := redistest.Dial(t, address), redistest.Start(t)
+	await(t, "the budget follows maxmemory", func() bool {
+		defer c.Must("FLUSHALL", "SET old 1")
+		return strings.Contains(fmt.Sprint(c.Do("SETRANGE", "a", "70000000", "x")), "budget")
+	})
+	source.Must("SETRANGE a 70000000 x")
+	importing(t, source.Save(), address, "--flush").fails(`key "a" needs 67.3 MB`, untouched)
+	source.Must("DEL a", "SETRANGE a 52000000 x")
+	importing(t, source.Save(), address, "--flush").succeeds("has 1 key ")
+}

@@ -155,7 +155,11 @@ func TestLargeValuesAreStreamed(t *testing.T) {
 	for _, form := range []string{"RPUSH a %d%s", "XADD a %d-1 f %s", "HSET a %d %s"} {
 		c, restored := newClient(t), newClient(t)
 		for i := 1; c.Bytes() < size; i++ {
-			c.do(fmt.Sprintf(form, i, strings.Repeat("x", 3000+i%2*300_000*(i%50/49))))
+			length := 3000
+			if i == 7 {
+				length = 2 * recordPart
+			}
+			c.do(fmt.Sprintf(form, i, strings.Repeat("x", length)))
 		}
 		var saved bytes.Buffer
 		if err := c.Checkpoint()(&saved); err != nil {
