@@ -38,18 +38,22 @@ func newTenant(t *testing.T, dir string, place uint64) *tenant {
 	if err != nil || l.Convert(0) != nil {
 		t.Fatal("the log does not open: ", err)
 	}
-	x := &tenant{now: 100e9, log: &AcceptorLog{Log: &l.Log, NodeLog: l}}
+	x := &tenant{now: 100e9, log: &AcceptorLog{Log: &l.Log, NodeLog: l, Held: paxos.NewHeld(8, 64)}}
 	x.Acceptor = paxos.NewAcceptor(paxos.AcceptorConfig{ID: 1, Window: 2, ValueBytes: 1 << 14,
-		MTU: 1472, Seat: 1, Members: paxos.Members{Learners: []paxos.NodeID{2}}})
+		MTU: 1472, Seat: 1,
+		Members: paxos.Members{Acceptors: []paxos.NodeID{1}, Learners: []paxos.NodeID{2},
+			Durable: true}})
 	x.log.TakeOver(x.now, x.Acceptor, place)
 	return x
 }
 
 // step steps the acceptor, lets the log write, and reports whether a read was answered at once.
 func (x *tenant) step(in ...paxos.Message) (answered bool) {
-	out := outbox.NewOutboxIn(4, 4, nil)
+	out := outbox.NewOutboxIn(4, 4, make([]byte, 1024))
+	out.Log = make([]paxos.Record, 0, 4)
 	x.log.BeforeStep(x.Acceptor, out)
 	x.Step(x.now, in, out)
+	x.log.AfterStep(x.Acceptor, out)
 	x.log.TendLease(x.now, x.Acceptor)
 	for op, ok := x.log.WAL.Next(x.now); ok; op, ok = x.log.WAL.Next(x.now) {
 		x.log.WAL.Finish(op, x.now, op.Do(x.log.Store))
