@@ -24,7 +24,7 @@ func TestOneBadDisk(t *testing.T) {
 			{verb: keepQuiet}},
 		"zeros at the end of a log": {
 			{verb: killProcess, at: 0},
-			{afterMs: 3000, verb: stopLoad},
+			{afterMs: 5000, verb: stopLoad},
 			{afterMs: 1000, verb: pauseProcess, at: 2},
 			{verb: zeroLog, at: 1},
 			{verb: startProcess, at: 0},
