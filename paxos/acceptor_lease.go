@@ -59,7 +59,11 @@ func (a *Acceptor) onRead(now Time, m *Message) {
 	}
 	r.asked |= wire.SetOf(m.From)
 	r.tokens[m.From] = wire.ReadID(m)
-	a.lease.askedAt = now
+	if m.Flags&wire.FlagPing != 0 {
+		r.arrived[m.From] = 0 // before the end of every lease
+	} else {
+		a.lease.askedAt = now
+	}
 }
 
 // answerReads sends the high watermark to each learner whose request the lease covers (A1). It need

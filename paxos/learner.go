@@ -353,6 +353,9 @@ func (l *Learner) okClient(id NodeID, challenge uint32, out *Outbox) {
 // returns at least that number.
 func (l *Learner) Read(now Time, out *Outbox) uint64 { return l.reads.Request(now, out) }
 
+// Ping is Read for a caller that reads no state. It makes no idle acceptor write to its disk.
+func (l *Learner) Ping(now Time, out *Outbox) uint64 { return l.reads.Ping(now, out) }
+
 // Readable returns the highest request whose read index is delivered. Its reads see every write
 // that completed before they began. It returns 0 while a snapshot is being installed.
 func (l *Learner) Readable() uint64 {

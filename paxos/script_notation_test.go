@@ -24,7 +24,7 @@ var flagNames = map[string]uint8{"last": FlagLast, "values": FlagValues, "update
 	"client": FlagClient, "gap": FlagGap, "away": FlagAway, "tail": FlagTail, "plain": FlagPlain,
 	"restarted": wire.FlagRestarted, "new": wire.FlagNew, "doubt": wire.FlagDoubt,
 	"candidate": wire.FlagCandidate, "recorded": wire.FlagRecorded,
-	"rolled-back": wire.FlagRolledBack}
+	"rolled-back": wire.FlagRolledBack, "ping": wire.FlagPing}
 
 func parseMessage(line string) (m Message, err error) {
 	words := strings.Fields(line)
@@ -349,6 +349,9 @@ func flagsOf(kind Kind) []string {
 	}
 	if kind == KindPromise || kind == KindReadMark {
 		names[5] = "rolled-back"
+	}
+	if kind == KindRead {
+		names[2] = "ping"
 	}
 	if kind == KindRecall || kind == KindWord {
 		names[1] = "recorded"

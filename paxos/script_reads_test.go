@@ -11,6 +11,10 @@ func (s *script) read(d *datadriven.TestData) {
 	name := d.CmdArgs[0].Key + " " + d.CmdArgs[1].Key
 	out := s.outs[name]
 	out.Reset()
-	fmt.Fprintf(&s.said, "read %d begins\n", s.roles[name].(*Learner).Read(s.now, out))
+	begin := s.roles[name].(*Learner).Read
+	if d.HasArg("ping") {
+		begin = s.roles[name].(*Learner).Ping
+	}
+	fmt.Fprintf(&s.said, "read %d begins\n", begin(s.now, out))
 	s.tell(out)
 }

@@ -115,7 +115,7 @@ func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 // step starts the new reads, and runs those that are due.
 func (w *reads) step(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due paxos.Time) {
 	if r := w.collect(); r != nil {
-		for number := l.Read(now, out); r != nil; r = r.next {
+		for number := askIndex(now, l, out, r); r != nil; r = r.next {
 			r.number, r.since = number, now
 		}
 	}
@@ -139,6 +139,16 @@ func (w *reads) step(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 		due = min(due, w.first.since+w.timeout)
 	}
 	return due
+}
+
+// askIndex requests the read index for a list of reads, and returns the request's number.
+func askIndex(now paxos.Time, l *paxos.Learner, out *paxos.Outbox, first *request) uint64 {
+	for r := first; r != nil; r = r.next {
+		if !r.isPing {
+			return l.Read(now, out)
+		}
+	}
+	return l.Ping(now, out)
 }
 
 // follow adapts the timeouts to the path. A read may take three round trips: for the previous read

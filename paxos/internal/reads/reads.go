@@ -42,6 +42,8 @@ type Index struct {
 	served  uint64 // reads of requests up to this one may run
 
 	answered uint64 // the latest request that has a read index
+	lastRead uint64 // the latest request that serves a read, and not only pings
+	flags    uint8  // of the latest request
 }
 
 // result is the read index of a request that a quorum has answered.
@@ -64,6 +66,12 @@ func (r *Index) Reorder(m *group.Move) { group.Reorder(m, &r.joinEpochs) }
 
 // Request begins a read, and returns the number that Served must reach before it runs.
 func (r *Index) Request(now wire.Time, out *outbox.Outbox) uint64 {
+	r.lastRead = r.request + 1
+	return r.Ping(now, out)
+}
+
+// Ping is Request for a caller that reads no state, and only checks that a quorum answers.
+func (r *Index) Ping(now wire.Time, out *outbox.Outbox) uint64 {
 	if r.asking {
 		r.wanted = true
 		return r.request + 1
@@ -90,6 +98,10 @@ func (r *Index) begin(now wire.Time, out *outbox.Outbox) {
 		r.n = 0 // the old voters may not know what the new ones have accepted
 	}
 	r.request++
+	r.flags = 0
+	if r.lastRead <= r.served { // a request also serves the reads of all earlier ones
+		r.flags = wire.FlagPing
+	}
 	r.early = !r.restart.Over()
 	r.unsure = false
 	r.doubtful = 0
@@ -112,7 +124,9 @@ func (r *Index) send(now wire.Time, out *outbox.Outbox) {
 	r.due, r.wait = now+max(r.wait, quorum), min(2*r.wait, g.Retry)
 	for k, id := range g.Acceptors {
 		if g.Votes(k) {
-			wire.SetReadID(out.Send(wire.KindRead, id), r.seed+r.request)
+			m := out.Send(wire.KindRead, id)
+			m.Flags = r.flags
+			wire.SetReadID(m, r.seed+r.request)
 		}
 	}
 }

@@ -92,7 +92,12 @@ func TestProbesFollowTheReads(t *testing.T) {
 	}
 	x.pass(probeForNs)
 	x.writes = 0
-	x.pass(60e9)
+	for range 100 {
+		x.pass(4e8)
+		if !x.step(paxos.Message{Kind: paxos.KindRead, From: 2, Flags: wire.FlagPing}) {
+			t.Fatal("a ping waits")
+		}
+	}
 	if x.writes != 0 || x.log.TendLease(x.now, x.Acceptor) != math.MaxInt64 {
 		t.Errorf("an idle node has written %d times, or has a timer", x.writes)
 	}

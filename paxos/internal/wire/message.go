@@ -280,6 +280,10 @@ const FlagCandidate = FlagTail
 // PROTOCOL.md, "A doubtful log".
 const FlagDoubt = FlagGap
 
+// FlagPing, in a Read, says that no state is read, so the answer needs no disk lease. PROTOCOL.md,
+// "The disk lease".
+const FlagPing = FlagUpdate
+
 // The flags of a WAL that ends before a recorded position. PROTOCOL.md, W6.
 const (
 	FlagRecorded   = FlagValues // Recall: such an answer is welcome. Word: it is from the disk
