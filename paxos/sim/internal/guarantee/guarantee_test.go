@@ -51,7 +51,6 @@ func (s *site) write() {
 	for _, p := range s.p[1:] {
 		s.Voted(p)
 		s.Heard(s.p[1], p)
-		s.Heard(p, s.p[1])
 	}
 }
 
@@ -145,7 +144,10 @@ func TestWhoMustServe(t *testing.T) {
 			s.End(s.p[1])
 			s.p[2].Impaired = true
 		}, 0},
-		"an empty process beside voters that have met": {startEmpty, 3},
+		"an empty process beside voters that have met": {func(s *site) {
+			s.Heard(s.p[2], s.p[3])
+			startEmpty(s)
+		}, 3},
 		"an empty process beside a voter that restarts": {func(s *site) {
 			startEmpty(s)
 			s.End(s.p[3])

@@ -55,18 +55,24 @@ func (p *Process) hasBegun() bool { return p.epoch != 0 }
 // areTogether reports whether two processes surely hear each other. Either may be nil.
 func areTogether(p, q *Process) bool { return p != nil && q != nil && p.settled[q] && q.settled[p] }
 
-// mustHear reports whether p has to hear q sooner or later. It need not in two cases, each a row
-// of "Faults that it does not survive". Two at their listed ports that have met stay together.
+// mustHear reports whether p has to hear q sooner or later. It need not in two cases, each a row of
+// "Faults that it does not survive". Without a key, q's name must lead to it even if they have met.
 func (m *Model) mustHear(p, q *Process) bool {
-	switch {
-	case !m.linked(p, q), m.mayBeHidden(p, q):
-		return false
-	case areTogether(p, q) && p.met[q]:
-		return true
-	case m.hasRival(p, q, (*Process).needsPerson):
+	if !m.linked(p, q) || m.mayBeHidden(p, q) || m.mayBeIgnored(q) {
 		return false
 	}
-	return m.finds(p, q)
+	return m.finds(p, q) || (m.Keyed && hasMet(p, q))
+}
+
+func hasMet(p, q *Process) bool { return areTogether(p, q) && p.met[q] }
+
+// mayBeIgnored reports whether a voter that has not met q may listen to a process without votes in
+// its place. Its challenges then keep q in its rollback check, so all miss q's vote.
+func (m *Model) mayBeIgnored(q *Process) bool {
+	return slices.ContainsFunc(m.processes, func(p *Process) bool {
+		return m.IsValid(p.Directory) && m.linked(p, q) && !hasMet(p, q) &&
+			m.hasRival(p, q, (*Process).needsPerson)
+	})
 }
 
 // needsPerson reports whether a second process of a member stays until an operator stops it: it was
