@@ -64,12 +64,12 @@ func newIntervals() *intervals {
 	return v
 }
 
-// record adds the latency of a value that was answered at atNs. Only the loop may call it.
-func (v *intervals) record(atNs, tookNs int64) {
+// record adds the latency of n values that were answered at atNs. Only the loop may call it.
+func (v *intervals) record(atNs, tookNs, n int64) {
 	if atNs >= v.endNs {
 		v.turn(atNs)
 	}
-	record(v.current.latencies, tookNs, 1)
+	record(v.current.latencies, tookNs, n)
 }
 
 // turn begins the interval of atNs, or extends the current one if no slot is free.

@@ -73,6 +73,7 @@ type Load struct {
 	failed    uint64 // warm-up included
 	account   *Account
 	recent    *hdrhistogram.Histogram // the current interval; nil without a Progress
+	answers   alike                   // not recorded yet; none between two steps
 	stalls    stalls
 	intervals *intervals
 	pauses    *pauses
@@ -167,20 +168,40 @@ func (l *Load) Done(now paxos.Time, o *client.Outcome) {
 	}
 }
 
-// measure records the answer to a value that was submitted, or due, at began.
+// alike are answers of one step to values that were submitted, or due, at the same time.
+type alike struct {
+	began, now paxos.Time
+	n          int
+}
+
+// measure counts an answer. Those of a batch have one latency, and are recorded together.
 func (l *Load) measure(began, now paxos.Time) {
-	from := l.account.From
-	took := l.account.Answer(began, now, 1)
-	l.pauses.fastestNs = min(l.pauses.fastestNs, took)
-	if now != l.pauses.answeredAt {
-		l.stalls.answer(now)
-		l.pauses.answer(now, from, l.client.Proposer())
+	if began != l.answers.began || now != l.answers.now {
+		l.recordAnswers()
+		l.answers = alike{began: began, now: now}
 	}
-	if began >= from {
-		l.intervals.record(now-from, took)
+	l.answers.n++
+	if now != l.pauses.answeredAt { // before Done submits the next value
+		l.stalls.answer(now)
+		l.pauses.fastestNs = min(l.pauses.fastestNs, now-began)
+		l.pauses.answer(now, l.account.From, l.client.Proposer())
+	}
+}
+
+// recordAnswers records the answers that measure has counted.
+func (l *Load) recordAnswers() {
+	a := l.answers
+	if a.n == 0 {
+		return
+	}
+	l.answers.n = 0
+	took := l.account.Answer(a.began, a.now, a.n)
+	l.pauses.fastestNs = min(l.pauses.fastestNs, took)
+	if a.began >= l.account.From {
+		l.intervals.record(a.now-l.account.From, took, int64(a.n))
 	}
 	if l.recent != nil {
-		record(l.recent, took, 1)
+		record(l.recent, took, int64(a.n))
 	}
 }
 
@@ -262,6 +283,7 @@ func (l *Load) next() int32 {
 // Fill submits values that wait for budget or have become due, and ends the run in time. Call it
 // once in every step, between the client's Step or Tick and its End.
 func (l *Load) Fill(now paxos.Time, c *client.Client) {
+	l.recordAnswers()
 	if l.client == nil {
 		l.client, l.before = c, c.Counters
 		c.OpenSessions(len(l.sessions))

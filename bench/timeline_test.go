@@ -133,7 +133,7 @@ func TestIntervalsKeepEachValueAtItsTime(t *testing.T) {
 	for _, endNs := range []int64{1e9, 61e9, 24 * 3600e9} {
 		v, times := newIntervals(), []int64(nil)
 		for at := int64(0); at < endNs; at += random.Int64N(endNs / 1000) {
-			v.record(at, 1000)
+			v.record(at, 1000, 1)
 			times = append(times, at)
 			if random.IntN(4) == 0 {
 				v.collect()
