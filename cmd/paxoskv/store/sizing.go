@@ -81,7 +81,37 @@ var takers = strings.Fields(`blmpop bzmpop lmpop lpop rpop spop xautoclaim xclai
 // memory budget.
 func (c *call) needsUndo() bool {
 	hasCount := len(c.args) > 2
-	return c.command.isTaker && hasCount && c.granted.isSized() && c.undo.number == 0
+	if !c.command.isTaker || !hasCount || !c.granted.isSized() || c.undo.number != 0 {
+		return false
+	}
+	return c.command.Name != "xreadgroup" || !c.readsFewNewEntries()
+}
+
+// fieldExpansion bounds the bytes of a reply for each byte of a stream's entry.
+const fieldExpansion = 8
+
+// readsFewNewEntries reports whether an XREADGROUP is sure to take little memory. That spares the
+// common read of a worker its undo log, which would double its cost.
+func (c *call) readsFewNewEntries() bool {
+	o, err := parseStreamRead(c.args, false)
+	if err != nil || len(o.keys) != 1 || string(o.ids[0]) != ">" {
+		return false
+	}
+	s := c.stream(c.database, borrow(o.keys[0]))
+	if s == nil || s.group(o.group) == nil {
+		return true // the reply is an error
+	}
+	g := s.group(o.group)
+	if holder, _ := g.consumer(undelivered); holder.pending > 0 {
+		return false
+	}
+	left := c.granted.little().bytes
+	s.each(g.lastID.next(), highestID, false, func(e streamEntry) bool {
+		left -= fieldExpansion*(len(e.names)+len(e.texts)) + 4*itemSize
+		o.count--
+		return left >= 0 && o.count > 0
+	})
+	return left >= 0
 }
 
 // performUndoably is perform for a command that needsUndo.
