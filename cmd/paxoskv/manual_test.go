@@ -120,15 +120,19 @@ func TestRunbookMoves(t *testing.T) {
 	if night.Stdout.String() != "" {
 		t.Errorf("cron would mail %s", night.Stdout.String())
 	}
-	files, _ := filepath.Glob(folder + "/backups/paxoskv/[MTWFS][a-z][a-z].rdb")
+	files, _ := filepath.Glob(folder + "/backups/paxoskv/[MTWFS][a-z][a-z].aof")
 	if len(files) != 1 {
 		t.Fatalf("the backups are %q", files)
 	}
-	must(t, os.Rename(files[0], folder+"/backups/paxoskv/Mon.rdb"))
+	must(t, os.Rename(files[0], folder+"/backups/paxoskv/Mon.aof"))
 	m = newStore()
 	m.start(m.lines("../../docs/RUNBOOK.md", "## Restoring a backup", 1)[0]).succeeds("done: ")
-	m.start(m.lines(page, "### Moving out", 1)[0]).succeeds("done: ")
+	for _, line := range m.lines(page, "### Moving out", 2) {
+		m.start(line).succeeds("done: ")
+	}
 	redistest.Load(t, folder+"/dump.rdb").Has(source.Describe())
+	must(t, os.Remove(folder+"/dump.rdb"))
+	redistest.Start(t, "--dir", folder, "--appendonly", "yes").Has(source.Describe())
 }
 
 // The copy has the data of the backup, and the cluster goes on without hearing of it.

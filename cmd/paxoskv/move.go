@@ -21,15 +21,15 @@ most.
 
 Redis 8.8 and Valkey 9.1 changed how an RDB file stores a stream's field of
 exactly 16,378 or 2,097,146 bytes, and crash on the earlier form. No RDB file
-suits both them and earlier releases. export writes the earlier form, and names
-any such entry. With --aof, all releases from Redis 7.0 on load the file: name
-it appendonly.aof, and start the server beside it with "--appendonly yes".
+suits both them and earlier releases, so without --aof such a field fails the
+export. With --aof, all releases from Redis 7.0 on load the file: name it
+appendonly.aof, and start the server beside it with "--appendonly yes".
 
 An export stores expiry times as wall-clock times. If a key has lived past its
 wall-clock expiry time in the store, it expires when the export is loaded.
 
-"redis-cli --rdb" makes an export too. A Redis server cannot be a replica of the
-store.`
+"redis-cli --rdb" makes an export too, with such fields as Redis 7.0 writes them.
+A Redis server cannot be a replica of the store.`
 
 func newExport() *cobra.Command {
 	e := move.Export{Out: os.Stdout, Warn: warn}

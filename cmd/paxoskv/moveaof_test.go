@@ -34,8 +34,13 @@ func TestExportOfDisputedFields(t *testing.T) {
 	want := store.Describe(varying...)
 
 	dir := t.TempDir()
-	exporting(t, filepath.Join(dir, "dump.rdb"), address).succeeds(
-		`key "s" of database 3: entry 2-1 has a field`, "export with --aof")
+	dump := filepath.Join(dir, "dump.rdb")
+	exporting(t, dump, address).fails(`key "s" of database 3: entry 2-1 has a field`,
+		"export with --aof")
+	exporting(t, dump, address, "--aof").fails("name a file such as appendonly.aof")
+	if _, err := os.Stat(dump); err == nil {
+		t.Error("an export that failed has left a file")
+	}
 	file := filepath.Join(dir, "appendonly.aof")
 	exporting(t, file, address, "--aof").succeeds("has 3 keys")
 	content, err := os.ReadFile(file)
@@ -44,9 +49,7 @@ func TestExportOfDisputedFields(t *testing.T) {
 		string(content[:commands]), field) {
 		t.Error("the preamble has a disputed field")
 	}
-	for _, source := range []string{filepath.Join(dir, "dump.rdb"), file} {
-		importing(t, source, address, "--flush").succeeds("has 3 keys")
-		store.Has(want, varying...)
-	}
+	importing(t, file, address, "--flush").succeeds("has 3 keys")
+	store.Has(want, varying...)
 	redistest.Start(t, "--dir", dir, "--appendonly", "yes").Has(want, varying...)
 }

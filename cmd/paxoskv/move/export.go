@@ -2,6 +2,7 @@ package move
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"wirepaxos/cmd/paxoskv/rdb"
@@ -33,6 +35,10 @@ func (e Export) Run(ctx context.Context) error {
 	p := newProgress(e.Out)
 	if e.File == "-" {
 		return e.toStdout(ctx, &p)
+	}
+	if e.AOF && strings.EqualFold(filepath.Ext(e.File), ".rdb") {
+		return fmt.Errorf("%s would be loaded as an RDB file, and lose streams: with --aof, name "+
+			"a file such as appendonly.aof", e.File)
 	}
 	path := e.File
 	if _, err := os.Readlink(path); err == nil { // the link stays
@@ -121,7 +127,7 @@ func (e Export) fetch(ctx context.Context, out io.Writer, p *progress) (keys, si
 			copied.err = aof.write(&k)
 		case err == nil, aof == nil && errors.As(err, new(rdb.Unsupported)):
 			keys, err = keys+1, nil
-			e.warnOf(&k)
+			copied.err = cmp.Or(copied.err, checkUndisputed(&k))
 		}
 		if keys%1024 == 0 && p.isDue() {
 			p.printf("%s, %s", count(keys, "key"), megabytes(r.Offset()))
@@ -139,11 +145,14 @@ func (e Export) fetch(ctx context.Context, out io.Writer, p *progress) (keys, si
 	return keys, written.bytes, end(r.Offset())
 }
 
-func (e Export) warnOf(k *rdb.Key) {
-	if id, found := disputed(k); found {
-		e.Warn("%s: entry %v has a field of a length that Redis 8.8 and Valkey 9.1 cannot read in "+
-			"this RDB file: to move there, export with --aof", k.Where(), id)
+// checkUndisputed fails for a key that some releases of Redis misread in any RDB file.
+func checkUndisputed(k *rdb.Key) error {
+	id, found := disputed(k)
+	if !found {
+		return nil
 	}
+	return fmt.Errorf("%s: entry %v has a field of a length that no RDB file carries to all "+
+		"releases of Redis and Valkey: export with --aof", k.Where(), id)
 }
 
 func (e Export) ask(l *link) (end func(size int64) error, err error) {

@@ -82,10 +82,14 @@ func (store *Store) Follow(r *Request) (replies []byte, blocked *Reader) {
 		one.places = append(one.places, p)
 	}
 	q, out := s.readers, Replies{Protocol: r.Protocol, limit: min(s.maxReplies, s.granted.maxBytes)}
+	tooLarge := error(errReplies)
+	if out.limit < s.maxReplies {
+		tooLarge = errSized
+	}
 	q.add(one)
 	return nil, &Reader{
 		Served: one.served,
-		Reply:  func() []byte { return one.reply(out, o.count) },
+		Reply:  func() []byte { return one.reply(out, o.count, tooLarge) },
 		Cancel: func() {
 			q.mu.Lock()
 			defer q.mu.Unlock()
@@ -195,7 +199,7 @@ func (s *stream) tail(after streamID) *stream {
 }
 
 // reply returns the reply of a reader that is served, with up to count entries of each stream.
-func (r *reader) reply(out Replies, count int64) []byte {
+func (r *reader) reply(out Replies, count int64, tooLarge error) []byte {
 	streams := 0
 	for i, found := range r.found {
 		if found != nil {
@@ -207,7 +211,7 @@ func (r *reader) reply(out Replies, count int64) []byte {
 	out.endStreams(0, streams)
 	if out.isFull {
 		out.Buffer = nil
-		out.Error(errReplies.Error())
+		out.Error(tooLarge.Error())
 	}
 	return out.Buffer
 }

@@ -144,6 +144,10 @@ const notInScripts = " acl auth bgrewriteaof bgsave client cluster config debug 
 	" hello latency module monitor multi psubscribe psync punsubscribe quit replicaof reset role save" +
 	" shutdown slaveof ssubscribe subscribe sunsubscribe sync unsubscribe unwatch wait watch "
 
+// ofOneReplica are further commands of the server. Their replies would differ between replicas.
+const ofOneReplica = " asking command info lastsave pubsub readonly readwrite replconf sentinel" +
+	" slowlog "
+
 // onlyInScripts are commands that the server answers when they are not called from a script.
 var onlyInScripts = map[string]*Command{
 	"echo": commandRow{"echo", 2, Reads | Fast, 0, 0, 0, func(c *call) error {
@@ -174,10 +178,7 @@ func (s *scriptCall) command(args [][]byte) (reply []byte, err error) {
 	}
 	switch {
 	case command == nil:
-		if strings.Contains(notInScripts, " "+strings.ToLower(shortName(args[0]))+" ") {
-			return nil, errScriptRefused
-		}
-		return nil, s.errUnknown(shortName(args[0]))
+		return nil, s.errMissing(shortName(args[0]))
 	case !command.takes(len(args)):
 		return nil, errScriptArity
 	case command.Flags&NoScript != 0:
@@ -209,6 +210,19 @@ func (s *scriptCall) command(args [][]byte) (reply []byte, err error) {
 
 // shortName truncates a name so that it is cheap to copy. Known and quoted names are far shorter.
 func shortName(arg []byte) string { return string(arg[:min(len(arg), 2048)]) }
+
+// errMissing returns the error for a command that the store does not have.
+func (s *scriptCall) errMissing(name string) error {
+	word := " " + strings.ToLower(name) + " "
+	switch {
+	case strings.Contains(notInScripts, word):
+		return errScriptRefused
+	case strings.Contains(ofOneReplica, word) && s.level >= feature.NamedRefusals:
+		return fmt.Errorf("%w: '%.128s' is answered by one replica, and a script runs on all",
+			errScriptRefused, name)
+	}
+	return s.errUnknown(name)
+}
 
 // errUnknown names the command, from feature level 2 on. Redis does not.
 func (s *scriptCall) errUnknown(name string) error {

@@ -66,6 +66,15 @@ func (s *dataset) fitBudget() {
 
 func (g *grant) isSized() bool { return g.maxData != 0 }
 
+// errBeyond returns the error for a command whose memory has exceeded its budget. It names
+// maxmemory if the limit follows from that.
+func (g *grant) errBeyond(bytes int) error {
+	if bytes > g.maxBytes {
+		return errSized
+	}
+	return errSpace
+}
+
 // hasOutgrown reports whether the data has grown since it had the size before, and now exceeds
 // MaxDataBytes.
 func (s *dataset) hasOutgrown(before int) bool {

@@ -74,7 +74,7 @@ func TestBudgetFollowsMaxMemory(t *testing.T) {
 		level           uint32
 		maxMemory, want string
 	}{{9, "100mb", ":"}, {10, "0", ":"}, {10, "110mb", ":"},
-		{10, "100mb", "-" + errSpace.Error()}} {
+		{10, "100mb", "-" + errSized.Error()}} {
 		c := atLevel(t, test.level)
 		c.do("CONFIG SET maxmemory " + test.maxMemory)
 		if got := c.do("SETRANGE a 85000000 x"); !strings.HasPrefix(got, test.want) {
