@@ -99,13 +99,16 @@ func (r *Report) WriteHlog(path string) error {
 	if len(all) == 0 {
 		return fmt.Errorf("bench: %s was not written: the run has no intervals", path)
 	}
-	base := all[0].Began.Truncate(time.Second).UnixMilli() // the header has whole seconds
+	base := all[0].Began.UnixMilli()
+	seconds := float64(base) / 1e3 // the writer's own header would round them down
 	return writeAtomically(path, func(w io.Writer) error {
 		b := bufio.NewWriter(w)
 		log := hdrhistogram.NewHistogramLogWriter(b)
 		log.SetBaseTime(base)
-		err := errors.Join(log.OutputLogFormatVersion(), log.OutputStartTime(base),
-			log.OutputBaseTime(base), log.OutputLegend())
+		err := errors.Join(log.OutputLogFormatVersion(),
+			log.OutputComment(fmt.Sprintf("[StartTime: %.3f (seconds since epoch)]", seconds)),
+			log.OutputComment(fmt.Sprintf("[BaseTime: %.3f (seconds since epoch)]", seconds)),
+			log.OutputLegend())
 		for _, h := range logOrder(all) {
 			err = cmp.Or(err, log.OutputIntervalPackedHistogram(h))
 		}

@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"fmt"
 	"math"
 	"os"
 	"path/filepath"
@@ -110,6 +111,10 @@ func TestTimelineInFiles(t *testing.T) {
 	text, err := os.ReadFile(hlog)
 	if err != nil {
 		t.Fatal(err)
+	}
+	began := fmt.Sprintf("#[StartTime: %.3f ", float64(r.Timeline.Began.UnixMilli())/1e3)
+	if !strings.Contains(string(text), began) { // the Java tools count from there
+		t.Errorf("the log lacks %q", began)
 	}
 	log, sum := hdrhistogram.NewHistogramLogReader(strings.NewReader(string(text))), newHistogram()
 	for k := range int64(len(r.Timeline.Intervals)) {

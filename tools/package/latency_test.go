@@ -178,10 +178,15 @@ func TestLongLatencyPageOnFewerMachines(t *testing.T) {
 	lines := manualLines(t, latencyPage, "## On fewer machines", 4)
 	sweep := manualLines(t, latencyPage, "## 4. Measure the curve", 1)[0]
 	others := manualLines(t, latencyPage, "## 5. Measure the floor and UDP", 6)
+	overTime := manualLines(t, latencyPage, "## Latency over time", 2)
 	const replicas = `(?s)storage memory.*(replica \d +\S+ +veth.*){3}`
 	m := newRoleMachines(t, "floor")
 	m.each(lines[0])
-	m.during(lines[1:], "", func() { m.shows(6, twoSteps+sweep, replicas) })
+	m.during(lines[1:], "", func() {
+		m.shows(6, twoSteps+sweep, replicas)
+		m.sh(6, briefly+overTime[0]+"\n"+overTime[1])
+		m.sh(6, "test -s run.hlog && test -s report/plots/runs-timeline-1.svg")
+	})
 	for id := 1; id <= 3; id++ {
 		m.start(id, "", others[id-1]+" --once")
 	}
