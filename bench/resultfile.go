@@ -32,8 +32,8 @@ func readResult(path string) (*resultFile, error) {
 	}
 	var fields map[string]any
 	if err := json.Unmarshal(text, &fields); err != nil {
-		return nil, fmt.Errorf("bench: %s %w: it is cut off, or no JSON object in UTF-8 without "+
-			"a byte order mark: %w", path, errNoResult, err)
+		return nil, fmt.Errorf("bench: %s %w: it is cut off, or no JSON object: %w", path,
+			errNoResult, err)
 	}
 	canonical, _ := json.Marshal(fields) // it came from JSON
 	f := &resultFile{path: path, kind: kindOf(fields), text: text, digest: sha256.Sum256(canonical)}

@@ -81,7 +81,19 @@ func Suites(a, b *bench.Suite) *Result {
 			r.OnlyB = append(r.OnlyB, q.name)
 		}
 	}
+	if slices.ContainsFunc(r.Changes, Change.mayBeChance) {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("some verdicts rest on fewer than %d runs in "+
+			"all, whose ranges often miss each other by chance: measure more", enoughRuns))
+	}
 	return r
+}
+
+// enoughRuns is the number of runs on both sides together from which a verdict needs no warning.
+// The ranges of equal set-ups then miss each other in 3 % of comparisons; with two a side, in 33 %.
+const enoughRuns = 8
+
+func (c Change) mayBeChance() bool {
+	return (c.Verdict == Better || c.Verdict == Worse) && c.A.N+c.B.N < enoughRuns
 }
 
 func sideOf(s *bench.Suite) Side {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -112,12 +113,26 @@ func TestEachFileOfADirectoryCountsOrIsNamed(t *testing.T) {
 	}
 	text, _ := os.ReadFile(path)
 	others := []string{f.write("cut.json", text[:len(text)/2]), f.run("udp", 1, false),
-		f.write("marked.json", append([]byte("\ufeff"), text...)), f.write("empty.json.gz", nil),
+		f.write("with-mark.json", append([]byte("\ufeff"), text...)), f.write("empty.json.gz", nil),
 		f.write("newer.json", []byte(`{"kind": "trace"}`))}
 	r := f.compare([]string{f.dir}, []string{path})
 	for _, other := range others {
 		if len(r.Changes) == 0 || !strings.Contains(fmt.Sprint(r.Left), "A: "+other) {
 			t.Errorf("%d changes; %s is not among %q", len(r.Changes), other, r.Left)
+		}
+	}
+}
+
+// A verdict from two runs a side is chance one time in three.
+func TestFewRunsGetAWarning(t *testing.T) {
+	f := &files{T: t, dir: t.TempDir()}
+	for runs, want := range map[int]bool{2: true, 4: false} {
+		clients := slices.Repeat([]int{1}, runs)
+		r := f.compare(f.runs("udp", clients...), f.runs("udp", clients...))
+		warned := strings.Contains(fmt.Sprint(r.Warnings), "by chance")
+		if r.Changes[0].Verdict != Better || warned != want {
+			t.Errorf("%d runs a side: %s, with the warnings %q", runs, r.Changes[0].Verdict,
+				r.Warnings)
 		}
 	}
 }

@@ -70,8 +70,12 @@ func compareSuites(a, b, path string) error {
 	if err := r.Text(os.Stdout); err != nil {
 		return err
 	}
-	if path == "" {
-		return nil
+	var err error
+	if path != "" {
+		err = bench.WriteJSON(path, r)
 	}
-	return bench.WriteJSON(path, r)
+	if err == nil && len(r.Changes) == 0 {
+		err = errors.New("bench compare: A and B have no run that can be compared")
+	}
+	return err
 }
