@@ -50,8 +50,7 @@ shrink a history that fails, and print its steps. In --trace, a step is a line w
 Profiles:` + profiles.String(),
 		Example: `  wirepaxos sim --seeds 2000 --profile chaos
   wirepaxos sim --seed 193 --profile chaos --trace | less
-  wirepaxos sim --seeds 200 --profile ordinary
-  wirepaxos sim --profile idle`,
+  wirepaxos sim --seeds 200 --profile ordinary`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := checkResultFiles(c.Flags()); err != nil {

@@ -39,6 +39,7 @@ func foundAndOpen(t *testing.T, s Spec, between func()) *Process {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	s.Core = CoreOfFile
+	s.Bootstrap, s.Insecure = true, true
 	s, err := Found(ctx, s, false)
 	if err != nil {
 		t.Fatal(err)

@@ -31,6 +31,9 @@ func openOnVeth(t *testing.T, fileMTU int, mtus [2]int) (all []*Replica) {
 	f.Window = 1 << 10
 	f.ValueBytes = 1 << 20
 	f.Idle = cluster.IdleBlock
+	if err := f.Set("storage=memory"); err != nil {
+		t.Fatal(err)
+	}
 	dirs := []string{t.TempDir(), t.TempDir()}
 	for i, name := range []string{vethtest.A, vethtest.B} {
 		link := vethtest.Link(t, name)
@@ -44,7 +47,8 @@ func openOnVeth(t *testing.T, fileMTU int, mtus [2]int) (all []*Replica) {
 		f.Nodes = append(f.Nodes, n)
 	}
 	for i, dir := range dirs {
-		r, err := Open(Config{File: f, Node: uint16(i + 1), StateDir: dir, Machine: echo{}})
+		r, err := Open(Config{File: f, Node: uint16(i + 1), StateDir: dir, Machine: echo{},
+			Insecure: true})
 		if errors.Is(err, afxdp.ErrNoAFXDP) {
 			t.Skipf("needs AF_XDP: %v", err)
 		}

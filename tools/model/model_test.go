@@ -71,8 +71,8 @@ func TestEachMacroOfTheModelsIsTried(t *testing.T) {
 		}
 	}
 	files, err := filepath.Glob("../../paxos/model/*.pml")
-	if err != nil || len(files) != 3 {
-		t.Fatalf("%d models, want 3: %v", len(files), err)
+	if err != nil || len(files) != 4 {
+		t.Fatalf("%d models, want 4: %v", len(files), err)
 	}
 	for _, file := range files {
 		text, err := os.ReadFile(file)

@@ -72,7 +72,7 @@ func TestReleaseCheckResumes(t *testing.T) {
 	script(t, ".ci/release kube", 1)
 	write(t, map[string]string{"out/well": ""})
 	out := script(t, line, 0)
-	expect(t, out, "made fuzz.", "made kube.", "made soak.", "made sim.")
+	expect(t, out, "made fuzz.", "made kube.", "made soak.", "made sim FIRST=")
 	if strings.Contains(out, "made model.") {
 		t.Errorf("a step that has passed runs again:\n%s", out)
 	}

@@ -81,7 +81,7 @@ func originAt(t *testing.T, cluster uint64) found.Origin {
 	address := fakeport.Addr(1).String()
 	f, err := found.New(found.Config{Address: address, Draw: func() uint64 { return 1 },
 		List: found.Charter{Servers: []found.Server{{ID: 1, Address: address}}},
-		Now:  func() uint64 { return 0 }}, nil)
+		Now:  func() uint64 { return 0 }, Permitted: true}, nil)
 	must(t, err)
 	o := f.Status().Origin
 	o.Root = cluster
