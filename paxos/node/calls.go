@@ -1,6 +1,8 @@
 package node
 
 import (
+	"math"
+
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/call"
@@ -86,6 +88,7 @@ func (s *calls) State() call.State {
 	}
 	state := call.State{Node: s.learner.node, Flags: flags,
 		Limit: uint16(min(limit, call.MaxBody(s.mtu)))}
+	state.Level = uint8(min(s.learner.Level().Library, math.MaxUint8))
 	state.Delivered, _, _ = s.learner.Delivered()
 	switch {
 	case s.learner.Level().Library < wire.LevelCalls:

@@ -5,7 +5,6 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/call"
-	"wirepaxos/paxos/internal/wire"
 )
 
 // A replica's side of Dial. The loop submits each frame of calls as one value. The applier looks
@@ -160,7 +159,7 @@ func (c *core) deliverCalls(slot int, d *paxos.Delivery) {
 		}
 		r.finish(nil, nil)
 	}
-	if d.Level.Library < wire.LevelCalls || !call.Valid(d.Data) {
+	if !call.Valid(d.Data) || d.Level.Library < call.HeadOf(d.Data).Level() {
 		c.applier.ignored.Add(1)
 		return
 	}
@@ -226,6 +225,9 @@ func (a *applier) answer(answer call.Answer) {
 
 func (a *applier) executeCall(value []byte) (call.Status, []byte) {
 	a.enter()
+	if value[0] == kindPart && a.callers.table.Head().Round != 0 && !a.parts.continues(value) {
+		return call.Orphaned, nil
+	}
 	a.parts.values++
 	command, whole := value[kindSize:], value[0] == kindCommand
 	if value[0] == kindPart {

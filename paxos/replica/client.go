@@ -41,6 +41,9 @@ type Client struct {
 	trimmedBytes uint64 // received until the last trim
 	trimmedAt    int64
 
+	polled bool                   // a thread of the user drives without mu: see polled.go
+	posted atomic.Pointer[func()] // for that thread
+
 	waking  atomic.Int32 // calls of Submit that have their outcome, and have not returned
 	spinner spinner      // belongs to the driver
 	sleeper *sleeper     // belongs to the driver

@@ -220,7 +220,7 @@ func TestDialSaysWhy(t *testing.T) {
 	}
 }
 
-// A client that was given one member follows the others as they come and go.
+// A client and a stream that were given one member follow the others as they come and go.
 func TestClientFollowsTheMembers(t *testing.T) {
 	t.Parallel()
 	port, err := cluster.FreePorts(3)
@@ -249,6 +249,7 @@ func TestClientFollowsTheMembers(t *testing.T) {
 	join(0)
 	join(1)
 	c := dial(t, ClientConfig{Peers: addresses[1], KeyFile: callerKeyFile(t, key)})
+	s := dialStream(t, ClientConfig{Peers: addresses[1], KeyFile: key})
 	remove := func(i int) {
 		until(t, "it has left", func() bool { // a busy machine may lose its leader meanwhile
 			m, err := control.AskMembers(sockets, 0)
@@ -266,11 +267,17 @@ func TestClientFollowsTheMembers(t *testing.T) {
 		defer c.mu.Unlock()
 		return !c.caller.Silent(1) && !c.caller.Silent(2)
 	})
+	until(t, "the stream reaches the others", func() bool {
+		s.Cycle(dataplane.Now())
+		return !s.client.caller.Silent(1) && !s.client.caller.Silent(2)
+	})
 	remove(1)
 	must(t, all[1].Close())
 	if result, err := c.Submit(ctx, nil); err != nil || string(result) != "0" {
 		t.Errorf("the result is %q, %v", result, err)
 	}
+	s.offer("a")
+	s.expect("1")
 	remove(0)
 	until(t, "the client drops a founder that has left", func() bool {
 		c.mu.Lock()

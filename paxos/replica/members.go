@@ -22,7 +22,8 @@ import (
 )
 
 // members keeps a Client's peers at the addresses of the present replicas. It has their names from
-// the configuration and from the roster. Each address of a name is a peer. Client.mu guards it.
+// the configuration and from the roster. Each address of a name is a peer. Only the driver and
+// Client.do use it.
 type members struct {
 	client  *Client
 	file    *cluster.File
@@ -91,16 +92,16 @@ func (m *members) setKeys(keys seal.Keys) error {
 func (m *members) follow(ctx context.Context) {
 	c := m.client
 	for {
+		var silent []*member
+		c.do(ctx, func() {
+			silent = m.appendSilent(m.appendSilent(nil, m.listed), m.named)
+			m.ask()
+		})
 		var lookups sync.WaitGroup
-		c.mu.Lock()
-		for _, n := range slices.Concat(m.listed, m.named) {
-			if n.host != "" && !m.answers(n) {
-				lookups.Go(func() { m.locate(ctx, n) })
-			}
+		for _, n := range silent {
+			lookups.Go(func() { m.locate(ctx, n) })
 		}
-		m.ask()
-		c.mu.Unlock()
-		m.reloadKeys()
+		m.reloadKeys(ctx)
 		lookups.Wait()
 		select {
 		case <-ctx.Done():
@@ -109,6 +110,16 @@ func (m *members) follow(ctx context.Context) {
 		case <-time.After(followPause):
 		}
 	}
+}
+
+// appendSilent appends the members of a list whose names need a lookup.
+func (m *members) appendSilent(silent, list []*member) []*member {
+	for _, n := range list {
+		if n.host != "" && !m.answers(n) {
+			silent = append(silent, n)
+		}
+	}
+	return silent
 }
 
 // answers reports whether a replica answers at each address of a member.
@@ -120,12 +131,9 @@ func (m *members) answers(n *member) bool {
 }
 
 // reloadKeys follows a key rotation. After an error the old keys stay.
-func (m *members) reloadKeys() {
+func (m *members) reloadKeys(ctx context.Context) {
 	if keys, err := seal.Load(m.keyFile); err == nil {
-		m.client.mu.Lock()
-		defer m.client.mu.Unlock()
-		_ = m.setKeys(keys)
-		m.client.alert()
+		m.client.do(ctx, func() { _ = m.setKeys(keys) })
 	}
 }
 
@@ -192,23 +200,22 @@ func (m *members) adopt(version uint32, addresses string) {
 
 // locate looks a name up. After an error it keeps its addresses, and the next round tries again.
 func (m *members) locate(ctx context.Context, n *member) {
-	ctx, cancel := context.WithTimeout(ctx, 5*followPause)
+	limited, cancel := context.WithTimeout(ctx, 5*followPause)
 	defer cancel()
-	ips, err := lookupIP(ctx, "ip", n.host)
-	c := m.client
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err != nil || c.closed {
+	ips, err := lookupIP(limited, "ip", n.host)
+	if err != nil {
 		return
 	}
 	slices.SortFunc(ips, netip.Addr.Compare)
-	n.addresses = nil
+	var addresses []dataplane.Addr
 	for _, ip := range ips {
 		at := netip.AddrPortFrom(ip.Unmap(), n.port)
-		n.addresses = append(n.addresses, dataplane.Addr{IP: at})
+		addresses = append(addresses, dataplane.Addr{IP: at})
 	}
-	m.assign()
-	c.alert()
+	m.client.do(ctx, func() {
+		n.addresses = addresses
+		m.assign()
+	})
 }
 
 // assign gives each address of a member a peer, and frees the other peers. The configuration leaves

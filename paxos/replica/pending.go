@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 
 	"wirepaxos/paxos/internal/call"
@@ -64,22 +65,42 @@ func (c *Client) prepare(ctx context.Context, kind call.Kind, command []byte,
 	case ctx.Err() != nil:
 		p.err = &Error{Outcome: ErrNotApplied, Cause: ctx.Err()}
 	case len(command) > limit:
-		p.err = &Error{Outcome: ErrNotApplied,
-			Cause: fmt.Errorf("it has %d bytes: at most %d are taken", len(command), limit)}
+		p.err = errTooLong(len(command), limit)
 	case len(command) <= c.largest || kind != call.Command:
 		p.one[0].Data = append(append(p.one[0].Data, kindCommand), command...)
 	default:
-		p.calls = nil
+		var parts partCalls
+		parts.cut(command, c.largest, p)
+		p.calls = parts.calls
 		p.attempt = newAttempt()
-		key, size := rand.Uint64(), c.largest+kindSize-partHeader
-		for at := 0; at < len(command); at += size {
-			part := command[at:min(at+size, len(command))]
-			data := appendPartHeader(make([]byte, 0, partHeader+len(part)), key, len(command), at)
-			p.calls = append(p.calls, call.Call{Owner: p, Data: append(data, part...)})
-		}
 	}
 	p.left = len(p.calls)
 	return p
+}
+
+func errTooLong(length, limit int) error {
+	return &Error{Outcome: ErrNotApplied,
+		Cause: fmt.Errorf("it has %d bytes: at most %d are taken", length, limit)}
+}
+
+// partCalls is the calls of a command that goes in parts.
+type partCalls struct {
+	calls []call.Call
+	data  []byte // of all calls
+}
+
+// cut copies a command into calls, in place of any earlier ones. largest is Client.largest.
+func (p *partCalls) cut(command []byte, largest int, owner any) {
+	key, size := rand.Uint64(), largest+kindSize-partHeader
+	count := (len(command) + size - 1) / size
+	p.calls = slices.Grow(p.calls[:0], count)
+	p.data = slices.Grow(p.data[:0], len(command)+count*partHeader)
+	for at := 0; at < len(command); at += size {
+		from := len(p.data)
+		p.data = appendPartHeader(p.data, key, len(command), at)
+		p.data = append(p.data, command[at:min(at+size, len(command))]...)
+		p.calls = append(p.calls, call.Call{Owner: owner, Data: p.data[from:]})
+	}
 }
 
 // collect takes the outcome of a call, and reports whether the command has ended. A part that was

@@ -25,6 +25,7 @@ type Call struct {
 	Applied bool // some of the result has arrived
 
 	arrival       uint64 // counts the calls of Start
+	number        uint64 // of its last request: see order.sent
 	exempt        bool   // from the quota: it is a part that no replica declines (bulk.go)
 	since         paxos.Instance
 	sentAt        paxos.Time
@@ -69,6 +70,8 @@ type Caller struct {
 	cluster uint64
 	limit   int // of a body
 	foreign bool
+	flags   Flags  // of all its frames
+	roster  string // the latest addresses
 
 	peers             [MaxPeers]peer
 	submitPeer        int            // gets the commands; -1: there is none

@@ -13,6 +13,7 @@
 //
 // A replica with a long backlog declines commands, and they wait at the caller (quota.go).
 // The calls of a large command let other commands pass (bulk.go).
+// The commands of a stream are applied in the order of their sequences (order.go).
 //
 // A query goes to one replica, and not into the log (queries.go). That replica runs it after a read
 // index (runner.go).
@@ -98,6 +99,7 @@ const (
 	takesParts   Flags = 1 << iota // it knows the statuses from Failed on
 	wantsReceipt                   // the frame repeats a query, or has commands
 	congested                      // it asks even for results that fit a frame: see minStored
+	wantsLevel                     // it asks for State.Level
 )
 
 // State is what a replica says about itself in each frame.
@@ -106,6 +108,7 @@ type State struct {
 	Flags     Flags
 	Limit     uint16         // length of the longest body that it takes
 	Delivered paxos.Instance // its learner's watermark
+	Level     uint8          // the library's level in force; 0 for a caller without wantsLevel
 }
 
 // ticket names a connection. The replica issues it, and the caller repeats it in each frame.
@@ -140,7 +143,7 @@ func (h *header) put(frame []byte) {
 		uint64(h.Delivered)} {
 		b = le.AppendUint64(b, n)
 	}
-	b = append(le.AppendUint16(b, uint16(h.group)), byte(h.Node), byte(h.to), h.peer, 0)
+	b = append(le.AppendUint16(b, uint16(h.group)), byte(h.Node), byte(h.to), h.peer, h.Level)
 	le.AppendUint16(b, uint16(len(frame)-headerSize+tagSize))
 }
 
@@ -152,7 +155,7 @@ func parse(b []byte) (h header, frame []byte) {
 	h = header{kind: b[4], number: le.Uint64(b[40:]), group: paxos.Group(le.Uint16(b[56:])),
 		ticket: ticket{le.Uint64(b[8:]), le.Uint64(b[16:]), le.Uint64(b[24:]), le.Uint64(b[32:])},
 		State: State{paxos.NodeID(b[58]), Flags(b[5]), le.Uint16(b[6:]),
-			paxos.Instance(le.Uint64(b[48:]))},
+			paxos.Instance(le.Uint64(b[48:])), b[61]},
 		to: paxos.NodeID(b[59]), peer: b[60]}
 	end := headerSize + int(le.Uint16(b[62:]))
 	if end < overhead || end > min(len(b), FrameSize) || h.Node >= paxos.MaxNodes {

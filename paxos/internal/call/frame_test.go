@@ -26,7 +26,7 @@ func TestProtocolPage(t *testing.T) {
 	table, _, _ = strings.Cut(table, "\n\n")
 	values := map[string]uint64{"start": 0x09035057, "type": 3, "flags": 5, "limit": 6, "caller": 7,
 		"serial": 8, "cluster": 9, "cookie": 10, "number": 11, "delivered": 12, "group": 13,
-		"sender": 14, "destination": 15, "peer": 16, "length": 4 + 16}
+		"sender": 14, "destination": 15, "peer": 16, "level": 17, "length": 4 + 16}
 	var want []byte
 	for _, row := range regexp.MustCompile(`\n\| (\d+) \| (\d+) \| (\w+)`).FindAllStringSubmatch(
 		table, -1) {
@@ -51,7 +51,8 @@ func TestProtocolPage(t *testing.T) {
 	c := signersOf(keys)[0].connect(ticket{7, 8, 9, 10}, want)
 	c.sent = 11
 	got := c.seal(append(make([]byte, headerSize, FrameSize), "body"...), &h)
-	if !bytes.Equal(got, want) || h.State != (State{14, 5, 6, 12}) || h.group != 13 || h.to != 15 {
+	if !bytes.Equal(got, want) || h.State != (State{14, 5, 6, 12, 17}) || h.group != 13 ||
+		h.to != 15 {
 		t.Errorf("the page gives\n%x, and the code\n%x for %+v", want, got, h)
 	}
 }

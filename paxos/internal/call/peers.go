@@ -148,7 +148,8 @@ func (c *Caller) probe() {
 		if p.aead == nil || p.silent || c.needsNewKey(p) {
 			p.hello = cmp.Or(p.hello, sys.Random())
 			c.cfg.Send(i, c.key.sign(c.out, &header{kind: typeHello, ticket: ticket{caller: c.id},
-				number: p.hello, group: c.cfg.Group, to: p.Node, peer: uint8(i)}))
+				State: State{Flags: c.flags}, number: p.hello, group: c.cfg.Group, to: p.Node,
+				peer: uint8(i)}))
 		}
 	}
 	c.choose()
@@ -193,6 +194,7 @@ func (c *Caller) sendWithin(timeLeft paxos.Time, i int, kind uint8, flags Flags,
 	if p.credit == 0 && c.now < c.lossyUntil {
 		flags |= congested
 	}
+	flags |= c.flags
 	state := State{Flags: flags | takesParts, Limit: p.credit, Delivered: paxos.Instance(timeLeft)}
 	c.cfg.Send(i, p.seal(frame, &header{kind: kind, group: c.cfg.Group, to: p.Node,
 		peer: uint8(i), State: state}))
@@ -205,6 +207,7 @@ func (c *Caller) Receive(now paxos.Time, frame []byte) {
 		return
 	}
 	c.now = now
+	c.checkLevel(&h.State)
 	p := &c.peers[h.peer]
 	awaited := p.hello != 0 && h.number == p.hello
 	switch {
@@ -222,7 +225,10 @@ func (c *Caller) Receive(now paxos.Time, frame []byte) {
 		if h.kind == typeAnswers {
 			c.readAnswers(body, int(h.peer))
 		} else if len(body) >= 4 && p.ready && c.cfg.Roster != nil {
-			c.cfg.Roster(le.Uint32(body), string(body[4:]))
+			if c.roster != string(body[4:]) { // else a probe would allocate
+				c.roster = string(body[4:])
+			}
+			c.cfg.Roster(le.Uint32(body), c.roster)
 		}
 	}
 }

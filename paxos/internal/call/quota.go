@@ -35,7 +35,12 @@ func (l *lane) takeDecline(call *Call, sequence uint64) {
 		call.inFlightBytes = 0
 		l.quota.deferred = true
 	}
-	l.quota.calls = min(l.open, Span-1)
+	l.throttle()
+}
+
+// throttle lets no further call begin until the next answer, or for a pause.
+func (l *lane) throttle() {
+	l.quota.calls = min(l.begun(), Span-1)
 	l.quota.pauseEnds = l.c.now + l.c.cfg.Retry<<l.quota.doublings
 	l.checkAt = min(l.checkAt, l.quota.pauseEnds)
 }
@@ -65,7 +70,7 @@ func (l *lane) raiseQuota() {
 func (l *lane) checkPause() {
 	if q := &l.quota; q.pauseEnds != 0 && l.c.now >= q.pauseEnds {
 		q.doublings = min(q.doublings+1, maxPauseDoublings)
-		l.resume(max(q.calls, l.open+1))
+		l.resume(max(q.calls, l.begun()+1))
 	}
 }
 

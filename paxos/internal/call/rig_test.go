@@ -21,6 +21,7 @@ type rig struct {
 	replicas []*fakeReplica
 	callers  []*Caller
 	leader   int
+	level    uint8
 	roster   string
 	log      paxos.Instance
 	applied  []string // by the first replica
@@ -139,7 +140,7 @@ func (r *rig) addCaller(t testing.TB, keys seal.Keys) *Caller {
 
 func (f *fakeReplica) State() State {
 	s := State{Node: paxos.NodeID(f.index + 1), Flags: Serves | Early | Queries | Lists | Parts,
-		Limit: MaxValue, Delivered: f.rig.log - f.lags}
+		Limit: MaxValue, Delivered: f.rig.log - f.lags, Level: f.rig.level}
 	if f.index == f.rig.leader {
 		s.Flags |= Leads
 	}

@@ -181,6 +181,15 @@ func (s *Server) state() State {
 	return state
 }
 
+// stateFor returns the state for a caller with some flags. Others read Level as a part of peer.
+func (s *Server) stateFor(caller Flags) State {
+	state := s.state()
+	if caller&wantsLevel == 0 {
+		state.Level = 0
+	}
+	return state
+}
+
 // admit reports whether the replica takes a value. If not, or if the caller wants receipts, it
 // replies at once. A query that runs is never declined: it would stall the next replica too.
 func (s *Server) admit(c *served, value []byte, kind Kind) bool {
@@ -239,7 +248,7 @@ func (s *Server) welcome(frame []byte, h *header, from dataplane.Addr) paxos.Dro
 		if h.group == s.group && key.signed(frame) {
 			s.serial++
 			h.kind = typeWelcome
-			h.State = s.state()
+			h.State = s.stateFor(h.Flags)
 			h.to = 0
 			h.serial, h.cluster = s.serial, s.cluster
 			h.cookie = s.cookie(&h.ticket, from)
@@ -382,7 +391,7 @@ func (s *Server) Flush() { s.flush(typeAnswers) }
 
 func (s *Server) flush(kind uint8) {
 	if c := s.to; c != nil {
-		h := header{kind: kind, State: s.state(), group: s.group, peer: c.peer}
+		h := header{kind: kind, State: s.stateFor(c.flags), group: s.group, peer: c.peer}
 		s.host.Send(c.addr, c.seal(s.out, &h))
 		s.to, s.sent = nil, s.sent+uint64(len(s.out))
 	}

@@ -33,6 +33,7 @@ type Table struct {
 
 	head    Head   // of the value that is being applied
 	current *entry // its caller; nil: it has expired
+	skips   bool   // a call of that value was early
 }
 
 type entry struct {
@@ -56,6 +57,7 @@ func (e *entry) isNew(sequence uint64) bool {
 // Begin begins a value that was chosen in an instance. Apply gets its records.
 func (t *Table) Begin(h Head, i paxos.Instance) {
 	t.head, t.current = h, nil
+	t.skips = false
 	at := t.byID[h.Caller]
 	if at == nil {
 		if h.Since < t.horizon {
@@ -115,11 +117,16 @@ func (t *Table) Head() Head { return t.head }
 // IsNew reports whether Apply would apply a record, if its value came next. It may err towards no.
 func (t *Table) IsNew(h Head, r Record) bool {
 	at := t.byID[h.Caller]
-	return at != nil && r.Data()[0] != 0 && at.Value.(*entry).isNew(r.sequence(&h))
+	if at == nil || r.Data()[0] == 0 {
+		return false
+	}
+	e, sequence := at.Value.(*entry), r.sequence(&h)
+	return e.isNew(sequence) && !e.isEarly(&h, sequence)
 }
 
 // Apply calls apply with the data of a new call, and keeps the result. It returns the answer to the
 // record, which is valid until the next call of a method. Its Status is 0 if there is none.
+// A call for which apply returns Orphaned stays new.
 func (t *Table) Apply(r Record, apply func(data []byte) (Status, []byte)) Answer {
 	e, data := t.current, r.Data()
 	a := Answer{Caller: t.head.Caller, Sequence: r.sequence(&t.head)}
@@ -130,10 +137,16 @@ func (t *Table) Apply(r Record, apply func(data []byte) (Status, []byte)) Answer
 	case a.Sequence < e.base:
 	case !e.isNew(a.Sequence):
 		a.Status, a.Data = e.find(a.Sequence)
+	case e.isEarly(&t.head, a.Sequence):
+		return t.skip()
 	case !fetch:
 		word, mask := e.bit(a.Sequence)
 		*word |= mask
 		a.Status, a.Data = apply(data)
+		if a.Status == Orphaned {
+			*word &^= mask
+			return a
+		}
 		t.keep(e, &a)
 	}
 	if fetch {

@@ -57,8 +57,12 @@ func (s *Server) Filter(value []byte, gate Gate) []byte {
 			turn = Turn{} // a turn is for one command
 		default:
 			s.line.join(c)
-			s.reply(c, Answer{Sequence: r.sequence(&head), Status: declined})
+			s.reply(c, Answer{Sequence: r.sequence(&head), Status: declined,
+				Offset: uint32(head.Round)})
 			anyDeclined = true
+			if head.Round != 0 {
+				rest = nil // the Table would skip them
+			}
 			continue
 		}
 		if anyDeclined {

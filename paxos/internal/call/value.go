@@ -26,17 +26,28 @@ type Head struct {
 	// Since says of commands that none from Oldest on was chosen below this instance. Stale queries
 	// must see everything below it.
 	Since paxos.Instance
+
+	// Round is not 0 if each call must follow the one before it (order.go). It changes when the
+	// caller goes back, so that it knows the answers to earlier copies.
+	Round uint8
 }
+
+// roundShift is the place of Round in the word of Oldest. Programs that lack wire.LevelStreams find
+// such a word invalid.
+const roundShift = 56
 
 func (h Head) append(b []byte) []byte {
 	b = le.AppendUint64(append(b, ValueKind, byte(h.Answerer)), h.Caller)
-	return le.AppendUint64(le.AppendUint64(b, h.Oldest), uint64(h.Since))
+	b = le.AppendUint64(b, h.Oldest|uint64(h.Round)<<roundShift)
+	return le.AppendUint64(b, uint64(h.Since))
 }
 
 // HeadOf decodes the first HeadSize bytes of a value.
 func HeadOf(value []byte) Head {
-	return Head{paxos.NodeID(value[1]), le.Uint64(value[2:]), le.Uint64(value[10:]),
-		paxos.Instance(le.Uint64(value[18:]))}
+	word := le.Uint64(value[10:])
+	return Head{Answerer: paxos.NodeID(value[1]), Caller: le.Uint64(value[2:]),
+		Oldest: word % (1 << roundShift), Round: uint8(word >> roundShift),
+		Since: paxos.Instance(le.Uint64(value[18:]))}
 }
 
 // Valid reports whether a value is a head and whole records. It takes any bytes.
@@ -94,6 +105,8 @@ const (
 	declined   // a receipt: the call was dropped, and another replica may answer sooner
 	taken      // the part of a query with the index Offset has arrived
 	full       // there is no space for a long query now
+	missing    // later calls of a stream were skipped for lack of this one; Offset is their Round
+	Orphaned   // a stream's part was skipped: the replicas have dropped the parts before it
 
 	// stored tells the Server that the result is in the Store. It is never sent.
 	stored Status = 254

@@ -46,6 +46,9 @@ const LevelParity = 9
 // taking effect are empty, whatever was accepted in them.
 const LevelEmptyTail = 9
 
+// LevelStreams is the library level from which replicas apply the calls of a stream, in its order.
+const LevelStreams = 9
+
 // AnyLevel, as a component of a Level, means that every feature level is supported. It is for a
 // learner that has no application or only forwards values.
 const AnyLevel uint32 = 1<<32 - 1

@@ -1,0 +1,318 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos/internal/call"
+)
+
+// StreamWindow is the number of commands that a Stream can have open.
+const StreamWindow = call.Span
+
+const (
+	// streamPartsBytes is the length of the open commands in parts from which a Stream is full.
+	streamPartsBytes = 8 << 20
+	// A slot has space for a result of firstResult bytes, and keeps it for up to maxKeptResult.
+	firstResult, maxKeptResult = 256, 4 << 10
+	// maxKeptParts is the length of the longest command whose memory another one may use.
+	maxKeptParts = 1 << 20
+)
+
+var errStreamClosed = fmt.Errorf("the stream is closed%.0w", ErrClosed)
+
+// Stream submits commands that are applied once, in the order of Offer and without a gap. It
+// retries until Close, across loss, overload and failover. So the commands that were applied are
+// always the first so many of those that it took.
+//
+// A Stream is not safe for concurrent use. One thread offers commands and calls Cycle, by itself or
+// as a dataplane.Task. No method but Drain and Close waits. Commands and results that fit a packet
+// cost no lock and no allocation.
+type Stream struct {
+	client *Client
+	done   func(tag uint64, result []byte, err error)
+	fds    []unix.PollFd // of the port
+
+	slots       [StreamWindow]streamSlot
+	first, next uint64 // the oldest open command, and the next one to offer
+	unflushed   int    // commands that were offered since the last Flush
+	partsBytes  int    // of the open commands
+
+	applied   uint64 // the commands below are known to be applied
+	cause     error  // why the stream has ended; nil: it runs
+	diagnosis string // at that time
+	closed    bool
+}
+
+// streamSlot is an open command.
+type streamSlot struct {
+	tag, number uint64
+	calls       []call.Call // the command, or its parts
+	left        int         // those that have not ended
+	one         [1]call.Call
+	parts       *partCalls // nil: the command fits a packet
+}
+
+var streamParts = sync.Pool{New: func() any { return new(partCalls) }}
+
+// DialStream is Dial for a Stream. The cluster needs library level 9.
+//
+// done gets the outcome of each command that Offer has taken: once, in the order of the offers, and
+// on the stream's thread. result is valid until done returns. done may call any method but Cycle
+// and Drain, and may be nil. An error is one of these:
+//
+//   - ErrResultLost: the command was applied. The stream goes on, unless Err says otherwise.
+//   - ErrUnknown or ErrNotApplied: the stream has ended (see Err). No later command was applied
+//     unless this one was.
+func DialStream(ctx context.Context, cfg ClientConfig,
+	done func(tag uint64, result []byte, err error)) (*Stream, error) {
+	if done == nil {
+		done = func(uint64, []byte, error) {}
+	}
+	c, err := connect(ctx, cfg, true)
+	if err != nil {
+		return nil, err
+	}
+	c.beginPolling()
+	s := &Stream{client: c, done: done, fds: dataplane.PollFDs(c.port)}
+	size := kindSize + c.largest
+	commands := make([]byte, StreamWindow*size)
+	results := make([]byte, StreamWindow*firstResult)
+	for i := range s.slots {
+		s.slots[i].one[0].Data = commands[i*size:][:0:size]
+		s.slots[i].one[0].Result = results[i*firstResult:][:0:firstResult]
+	}
+	return s, nil
+}
+
+func (s *Stream) slot(number uint64) *streamSlot { return &s.slots[number%StreamWindow] }
+
+// Offer copies a command, which the next Cycle or Flush sends. done gets the tag back.
+//
+// It returns false and no error if the stream is full: StreamWindow commands are open, or 8 MiB of
+// commands that exceed a packet. Offer the command again after a Cycle. An error is ErrNotApplied:
+// the command exceeds MaxCommand, or the stream has ended.
+func (s *Stream) Offer(tag uint64, command []byte) (taken bool, err error) {
+	switch {
+	case s.cause != nil:
+		return false, s.failure(ErrNotApplied)
+	case len(command) > MaxCommand:
+		return false, errTooLong(len(command), MaxCommand)
+	case s.Pending() == StreamWindow || s.partsBytes >= streamPartsBytes:
+		return false, nil
+	}
+	slot := s.slot(s.next)
+	slot.tag = tag
+	slot.number = s.next
+	if len(command) <= s.client.largest {
+		slot.calls = slot.one[:]
+		slot.one[0].Data = append(append(slot.one[0].Data[:0], kindCommand), command...)
+	} else {
+		slot.parts = streamParts.Get().(*partCalls)
+		slot.parts.cut(command, s.client.largest, slot)
+		slot.calls = slot.parts.calls
+		s.partsBytes += len(slot.parts.data)
+	}
+	s.start(slot)
+	s.next++
+	s.unflushed++
+	return true, nil
+}
+
+// start gives the calls of a command to the caller.
+func (s *Stream) start(slot *streamSlot) {
+	slot.left = len(slot.calls)
+	for i := range slot.calls {
+		k := &slot.calls[i]
+		*k = call.Call{Owner: slot, Data: k.Data, Result: k.Result[:0]}
+		s.client.caller.Start(k)
+	}
+}
+
+// Flush sends the commands that were offered, in shared packets, and returns how many they are. It
+// spares them the wait for the next Cycle. now is dataplane.Now, or the argument of a task's Cycle.
+func (s *Stream) Flush(now int64) (work int) {
+	if s.closed {
+		return 0
+	}
+	s.client.caller.Step(now)
+	s.client.port.Flush()
+	work = s.unflushed
+	s.unflushed = 0
+	return work
+}
+
+// Cycle reads what has arrived, calls done for the commands that have ended, and calls Flush. It
+// returns 0 if there was nothing to do. It implements dataplane.Task.
+func (s *Stream) Cycle(now int64) (work int) {
+	if s.closed {
+		return 0
+	}
+	work = s.client.poll(now)
+	switch s.collect() {
+	case call.Expired:
+		s.end(errForgotten)
+	case call.Orphaned:
+		s.startAgain()
+	}
+	s.report()
+	return work + s.Flush(now)
+}
+
+// collect counts the calls that have ended. It returns the status of one that has ended all the
+// others, or 0.
+func (s *Stream) collect() (broken call.Status) {
+	caller := s.client.caller
+	for _, k := range caller.Ended {
+		slot := k.Owner.(*streamSlot)
+		slot.left--
+		switch {
+		case k.Status == call.Expired, k.Status == call.Orphaned:
+			broken = k.Status
+		case k.Status == 0 && !k.Applied: // it was given up
+		case k == slot.last():
+			s.applied = max(s.applied, slot.number+1)
+		default:
+			s.applied = max(s.applied, slot.number)
+		}
+	}
+	clear(caller.Ended)
+	caller.Ended = caller.Ended[:0]
+	return broken
+}
+
+func (slot *streamSlot) last() *call.Call { return &slot.calls[len(slot.calls)-1] }
+
+// startAgain follows a pause in which the replicas have dropped the first parts of a command.
+// Neither it nor a later one was applied.
+func (s *Stream) startAgain() {
+	for number := max(s.first, s.applied); number < s.next; number++ {
+		s.start(s.slot(number))
+	}
+}
+
+// report calls done for the oldest commands, as far as they have ended.
+func (s *Stream) report() {
+	for s.first < s.next && s.slot(s.first).left == 0 {
+		slot := s.slot(s.first)
+		result, err := s.outcome(slot)
+		s.release(slot)
+		s.first++
+		s.done(slot.tag, result, err)
+	}
+}
+
+func (s *Stream) outcome(slot *streamSlot) (result []byte, err error) {
+	switch last := slot.last(); {
+	case last.Status == call.Result:
+		return last.Result, nil
+	case last.Status == call.Lost:
+		return nil, &Error{Outcome: ErrResultLost, Cause: errDropped}
+	case slot.number < s.applied:
+		return nil, s.failure(ErrResultLost)
+	case last.Sent:
+		return nil, s.failure(ErrUnknown)
+	}
+	return nil, s.failure(ErrNotApplied)
+}
+
+func (s *Stream) failure(outcome error) error {
+	return &Error{Outcome: outcome, Cause: s.cause, Diagnosis: s.diagnosis}
+}
+
+// release lets go of the memory of a long command or result. The result stays as it is until the
+// next Cycle.
+func (s *Stream) release(slot *streamSlot) {
+	if cap(slot.one[0].Result) > maxKeptResult {
+		slot.one[0].Result = nil
+	}
+	if parts := slot.parts; parts != nil {
+		s.partsBytes -= len(parts.data)
+		clear(parts.calls)
+		if cap(parts.data) <= maxKeptParts {
+			streamParts.Put(parts)
+		}
+		slot.parts = nil
+		slot.calls = nil
+	}
+}
+
+// Deadline returns when Cycle is due if nothing arrives, on the clock of dataplane.Now. It
+// implements dataplane.Task.
+func (s *Stream) Deadline() int64 {
+	switch {
+	case s.closed:
+		return math.MaxInt64
+	case s.unflushed > 0:
+		return 0
+	}
+	return s.client.caller.Deadline()
+}
+
+// Port returns the stream's port, for dataplane.LoopConfig.Ports.
+func (s *Stream) Port() dataplane.Port { return s.client.port }
+
+// Pending returns the number of open commands: Offer has taken them, and done has not got them.
+func (s *Stream) Pending() int { return int(s.next - s.first) }
+
+// drainNap is the longest sleep of Drain, and so how late it sees the end of its context.
+const drainNap = 10 * time.Millisecond
+
+// Drain calls Cycle until no command is open, sleeps in between, and returns Err. If ctx ends
+// first, the error is ErrUnknown and says why the commands wait. They then stay open.
+func (s *Stream) Drain(ctx context.Context) error {
+	c := s.client
+	for s.Pending() > 0 && s.cause == nil {
+		if ctx.Err() != nil {
+			return &Error{Outcome: ErrUnknown, Cause: ctx.Err(), Diagnosis: c.diagnosis()}
+		}
+		now := dataplane.Now()
+		if s.Cycle(now) == 0 && s.cause == nil && c.port.Arm() {
+			nap := min(time.Duration(max(s.Deadline()-now, 0)), drainNap)
+			c.sleeper.poll(s.fds, nap, true)
+		}
+	}
+	return s.Err()
+}
+
+// Err returns why the stream has ended, or nil. It ends at Close, or if the cluster has forgotten
+// whether its commands were applied. That takes 16,384 other clients between two of its packets.
+// To go on, ask the service for the last command that it has applied, and dial a new stream.
+func (s *Stream) Err() error {
+	if s.cause == nil {
+		return nil
+	}
+	return fmt.Errorf("replica: %w", s.cause)
+}
+
+// end gives all open commands up.
+func (s *Stream) end(cause error) {
+	if s.cause != nil {
+		return
+	}
+	s.cause = cause
+	s.diagnosis = s.client.diagnosis()
+	s.client.caller.GiveUp(func(*call.Call) bool { return true })
+	s.collect()
+}
+
+// Close ends the stream, and calls done for all open commands. The first so many of them may be
+// applied, even after Close. Drain waits for them instead. Close closes the port too, so stop a
+// loop that runs the stream first.
+func (s *Stream) Close() error {
+	if s.closed {
+		return nil
+	}
+	s.closed = true
+	s.end(errStreamClosed)
+	s.client.endPolling()
+	err := s.client.Close()
+	s.report()
+	return err
+}
