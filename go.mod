@@ -22,6 +22,7 @@ require (
 	github.com/vishvananda/netlink v1.3.1
 	github.com/vishvananda/netns v0.0.5
 	github.com/yuin/gopher-lua v1.1.1
+	github.com/zeebo/xxh3 v1.2.1
 	golang.org/x/sys v0.49.0
 	golang.org/x/text v0.42.0
 )

@@ -62,14 +62,14 @@ func (l *Learner) deliverBatch(i Instance, batch []byte, out *Outbox) {
 		l.beginCluster()
 	}
 	l.history.BeginBatch(i)
-	whole := len(batch)
+	var stamp []byte
 	if wire.HasTime(batch) {
 		if !l.time.Take(batch) {
 			l.Counters.Overtaken++
 			return
 		}
 		l.timeSessions()
-		batch = batch[wire.TimeSize:]
+		stamp, batch = batch[:wire.TimeSize], batch[wire.TimeSize:]
 	} else if to, ok := wire.LevelIn(batch); ok {
 		l.raiseLevel(to, i, out)
 		return
@@ -80,6 +80,7 @@ func (l *Learner) deliverBatch(i Instance, batch []byte, out *Outbox) {
 	}
 	var v Value
 	first := l.history.Values()
+	whole := len(batch)
 	run := batch // begins with the first value that is not hashed yet
 	for len(batch) > 0 {
 		rest, ok := wire.NextValue(batch, &v)
@@ -89,15 +90,15 @@ func (l *Learner) deliverBatch(i Instance, batch []byte, out *Outbox) {
 			break
 		}
 		if !l.apply(&v, i, out) {
-			l.history.AddRun(run[:len(run)-len(batch)])
+			l.history.AddRun(run[:len(run)-len(batch)], l.Level())
 			run = rest
 		}
 		batch = rest
 	}
 	run = run[:len(run)-len(batch)]
-	digest := l.history.AddRun(run)
-	if len(run) == whole { // the common case: the commit record needs the same digest
-		outbox.NoteDigest(out, i, digest)
+	digest := l.history.AddRun(run, l.Level())
+	if len(run) == whole { // the common case: the commit record needs no second pass
+		outbox.NoteDigest(out, i, wire.CommitDigest(stamp, digest, l.Level()))
 	}
 	l.history.EndBatch(l.time.Ballot, first)
 }

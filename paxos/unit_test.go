@@ -1,11 +1,15 @@
 package paxos
 
 import (
+	"math/bits"
 	"testing"
 
+	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/internal/register"
+	"wirepaxos/paxos/internal/wire"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/zeebo/xxh3"
 )
 
 // A learner reports to the leader every ReportEvery instances, however large its window is. A new
@@ -88,7 +92,7 @@ func TestConfinedClient(t *testing.T) {
 // delivered ends a run, and so does the end of a batch.
 func TestRunningHash(t *testing.T) {
 	l, out := singleLearner(16), NewOutbox()
-	want := uint64(0)
+	want, digest := uint64(0), xxhash.Sum64
 	for i, c := range []struct {
 		batch string
 		runs  []string
@@ -98,7 +102,12 @@ func TestRunningHash(t *testing.T) {
 		{"9:4:d,9:2:b,9:5:e,9:6:f", []string{"9:4:d", "9:5:e,9:6:f"}},
 		{"9:1:a,9:2:b", nil},
 		{"7:1:x,9:7:g,7:2:y", []string{"9:7:g"}}, // 7 has no session
+		{"9:8:h", []string{"9:8:h"}},             // at the level of XXH3
 	} {
+		if i == 5 {
+			l.level.Raise(Level{Library: wire.LevelXXH3})
+			digest = xxh3.Hash
+		}
 		batch, err := parseBatch(c.batch)
 		if err != nil {
 			t.Fatal(err)
@@ -107,10 +116,45 @@ func TestRunningHash(t *testing.T) {
 		l.Step(1, chosen(Instance(i), batch), out)
 		for _, run := range c.runs {
 			bytes, _ := parseBatch(run)
-			want = (want<<29 | want>>35 ^ xxhash.Sum64(bytes)) * 0x9fb21c651e98df25
+			want = (want<<29 | want>>35 ^ digest(bytes)) * 0x9fb21c651e98df25
 		}
 		if at, _, hash := l.Delivered(); at != Instance(i)+1 || hash != want {
 			t.Fatalf("%s: delivered below %d, hash %x, want %x", c.batch, at, hash, want)
+		}
+	}
+}
+
+// A commit record has the digest that FORMAT.md gives for its level, and names only its own batch.
+func TestCommitDigests(t *testing.T) {
+	values := batchOf(1, 300, 'x')
+	stamp := make([]byte, wire.TimeSize)
+	wire.PutTime(stamp, 5, MakeBallot(1, 4))
+	stamped := append(stamp, values...)
+	for _, c := range []struct {
+		level uint32
+		batch []byte
+		want  uint64
+	}{
+		{wire.LevelXXH3 - 1, values, xxhash.Sum64(values)},
+		{wire.LevelXXH3 - 1, stamped, xxhash.Sum64(stamped)},
+		{wire.LevelXXH3, values, xxh3.Hash(values)},
+		{wire.LevelXXH3, stamped, bits.RotateLeft64(xxh3.Hash(stamp), 29) ^ xxh3.Hash(values)},
+	} {
+		l, out := singleLearner(16), NewOutbox()
+		l.copied = true // so that it logs
+		out.Log, out.Room = make([]Record, 0, 1), 1<<10
+		l.level.Raise(Level{Library: c.level})
+		l.Step(1, chosen(0, c.batch), out)
+		got := outbox.DigestOf(&out.Log[0])
+		if got != c.want || !wire.IsCommitted(c.batch, got) {
+			t.Errorf("level %d, %d bytes: digest %x, want %x", c.level, len(c.batch), got, c.want)
+		}
+		for at := range c.batch {
+			c.batch[at]++
+			if wire.IsCommitted(c.batch, got) {
+				t.Errorf("level %d: the digest also fits with another byte %d", c.level, at)
+			}
+			c.batch[at]--
 		}
 	}
 }

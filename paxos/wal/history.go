@@ -6,9 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/cespare/xxhash/v2"
-
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/wire"
 )
 
 // History is the part of a shared log that may have the delivered instances from some instance on.
@@ -180,7 +179,7 @@ func (p *replayer) groupCommit(rest []byte) (err error) {
 func (p *replayer) commit(i paxos.Instance, digests []byte) error {
 	for ; len(digests) > 0; i, digests = i+1, digests[digestSize:] {
 		v, ok := p.votes[i]
-		if !ok || xxhash.Sum64(v.batch) != le.Uint64(digests) {
+		if !ok || !wire.IsCommitted(v.batch, le.Uint64(digests)) {
 			continue
 		}
 		err := p.each(&paxos.Record{Kind: paxos.RecordAccept, Instance: i, Data: v.batch})

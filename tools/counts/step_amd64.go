@@ -87,6 +87,7 @@ var passProbes = []probe{
 	{"wirepaxos/paxos/crc32c.Update", checksumPass,
 		func(_ int, r *syscall.PtraceRegs) (uint64, error) { return r.Rcx, nil }},
 	{"github.com/cespare/xxhash/v2.Sum64.abi0", hashPass, firstSliceOnStack},
+	{"github.com/zeebo/xxh3.hashAny", hashPass, firstSlice},
 }
 
 func firstSlice(_ int, r *syscall.PtraceRegs) (uint64, error) { return r.Rbx, nil }

@@ -33,7 +33,7 @@ func TestLevel(t *testing.T) {
 func TestTerms(t *testing.T) {
 	var history lineage.History
 	for round := range uint64(21) {
-		history.AddRun([]byte("value"))
+		history.AddRun([]byte("value"), wire.Level{})
 		history.EndBatch(wire.MakeBallot(1+round, 4), history.Count())
 	}
 	h := Head{Members: first, Level: wire.Level{Application: 3}, Terms: history.Log().Terms}

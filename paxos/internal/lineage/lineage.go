@@ -83,9 +83,9 @@ func (h *History) Count() uint64 {
 
 // AddRun adds a run of delivered values, as they lie in their batch, to the running hash. It
 // returns the run's digest, or 0 if the run is empty.
-func (h *History) AddRun(values []byte) (digest uint64) {
+func (h *History) AddRun(values []byte, at wire.Level) (digest uint64) {
 	if len(values) > 0 {
-		digest = wire.Digest(values)
+		digest = wire.RunDigest(values, at)
 		h.log.Hash = (bits.RotateLeft64(h.log.Hash, 29) ^ digest) * hashPrime
 	}
 	return digest

@@ -16,7 +16,7 @@ func (l *learner) add(b wire.Ballot, value string, n int) *learner {
 	for range n {
 		l.BeginBatch(l.next())
 		first := l.Count()
-		l.AddRun([]byte(value))
+		l.AddRun([]byte(value), wire.Level{})
 		l.EndBatch(b, first)
 	}
 	return l

@@ -35,7 +35,7 @@ type Record struct {
 	Instance    wire.Instance
 	Data        []byte // a view of the acceptor's memory; of RecordAccept: the value
 
-	digest uint64 // of Data; 0: not known
+	digest uint64 // of Data, for a commit record; 0: not known
 }
 
 // NoteDigest records the digest of the value in the last record, if that is of instance i.

@@ -1,7 +1,5 @@
 package wire
 
-import "github.com/cespare/xxhash/v2"
-
 // The entries of the lists that messages carry in Data. WIRE.md, "Lists and batches".
 
 // AcceptedRange is an entry of an Accepted: instances [First, First+Count).
@@ -36,9 +34,6 @@ type PromiseEntry struct {
 	Digest   uint64
 	Length   uint32
 }
-
-// Digest identifies a value in a Promise, so that a proposer can verify the value that it fetches.
-func Digest(value []byte) uint64 { return xxhash.Sum64(value) }
 
 func PutPromiseEntry(b []byte, p PromiseEntry) {
 	Put3(b, uint64(p.Instance), uint64(p.Ballot), p.Digest)

@@ -5,11 +5,13 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"maps"
+	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/zeebo/xxh3"
 
 	"wirepaxos/paxos"
 )
@@ -75,12 +77,22 @@ func (h *Holdings) readLog() {
 			deliver(i)
 		case recordCommit:
 			for ; len(data) > 0; i, data = i+1, data[8:] {
-				if batch, ok := last[i]; ok && xxhash.Sum64(batch) == le.Uint64(data) {
+				if batch, ok := last[i]; ok && isCommitted(batch, le.Uint64(data)) {
 					deliver(i)
 				}
 			}
 		}
 	})
+}
+
+// isCommitted reports whether a digest of a commit record names a batch, as FORMAT.md defines it.
+func isCommitted(batch []byte, digest uint64) bool {
+	const stampSize = 20
+	if digest == xxhash.Sum64(batch) || digest == xxh3.Hash(batch) {
+		return true
+	}
+	stamp, rest := batch[:min(stampSize, len(batch))], batch[min(stampSize, len(batch)):]
+	return digest == bits.RotateLeft64(xxh3.Hash(stamp), 29)^xxh3.Hash(rest)
 }
 
 // checkpointAt returns the instance of a checkpoint, or 0 if a chunk is damaged or missing.
