@@ -10,14 +10,28 @@ import (
 
 // This file moves messages between the transport and the roles' inboxes and outboxes.
 
-// receive reads a burst from a port, and returns the number of frames. They stay until the end of
-// the cycle: messages in the inboxes point into them.
-func (n *Node) receive(port int) int {
-	frames := n.net.Poll(port)
-	for range frames {
-		n.readFrame()
+// receive reads from a port, and returns the number of frames. They stay until the end of the
+// cycle: messages in the inboxes point into them.
+func (n *Node) receive(port int) (total int) {
+	for frames := n.net.Poll(port); frames > 0; frames = n.net.PollAgain(frames) {
+		for range frames {
+			n.readFrame()
+		}
+		total += frames
+		if n.isInboxHalfFull() { // a burst of the shortest messages takes less than the other half
+			break
+		}
 	}
-	return frames
+	return total
+}
+
+func (n *Node) isInboxHalfFull() bool {
+	for _, s := range n.roles.all {
+		if 2*len(s.inbox) > cap(s.inbox) {
+			return true
+		}
+	}
+	return false
 }
 
 // readFrame passes the next frame of the burst to its readers. A message reaches the inboxes only

@@ -39,8 +39,9 @@ func (t *Transport) addJoiner() {
 		}
 	}
 	if senders > 0 {
-		t.long.joiner = longframe.NewJoiner(senders, gsoBurst, t.config.Memory)
-		t.long.joined = make([]joinedFrame, 0, len(t.ports)*gsoBurst)
+		packets := max(gsoBurst, len(t.ports[0].rx))
+		t.long.joiner = longframe.NewJoiner(senders, packets, t.config.Memory)
+		t.long.joined = make([]joinedFrame, 0, len(t.ports)*packets)
 	}
 }
 

@@ -13,6 +13,10 @@ const (
 	burst = 32
 	// gsoBurst replaces it on UDP sockets with frames below link.JumboMTU: it fills a GSO batch.
 	gsoBurst = 64
+	// sleeperFrames is how many frames below link.JumboMTU a loop that sleeps may receive in a
+	// cycle, in several bursts. Its receivers may have to wait for its core anyway, so a long cycle
+	// delays nobody, and it saves votes, replies, group commits and context switches.
+	sleeperFrames = 256
 )
 
 // port is a dataplane.Port with its RX and TX bursts and its drop counters. After a flush it holds
@@ -29,6 +33,7 @@ type port struct {
 	forwarders uint64
 	rx         []dataplane.Frame // rx[:received] came in this cycle and is freed at its end
 	received   int
+	burst      int
 	empty      []dataplane.Frame  // allocated in advance
 	tx         []dataplane.Frame  // closed, for the port to transmit
 	direct     [1]dataplane.Frame // scratch burst for a bootstrap frame or a call
@@ -41,7 +46,7 @@ type port struct {
 	reported dataplane.Counters                     // the port's, at the last TakeDrops
 }
 
-func newPort(p dataplane.Port, mtu int) *port {
+func newPort(p dataplane.Port, mtu int, sleeps bool) *port {
 	udp, _ := p.(udpPort) // now: a capture wraps the port later
 	roamer, _ := p.(dataplane.Roamer)
 	slow, _ := p.(slowPort)
@@ -53,6 +58,10 @@ func newPort(p dataplane.Port, mtu int) *port {
 	if udp != nil && mtu < link.JumboMTU {
 		frames = gsoBurst
 	}
+	perCycle := frames
+	if sleeps && mtu < link.JumboMTU {
+		perCycle = sleeperFrames
+	}
 	return &port{
 		unknown: unknown,
 		roamer:  roamer,
@@ -60,7 +69,8 @@ func newPort(p dataplane.Port, mtu int) *port {
 		device:  p,
 		udp:     udp,
 		mtu:     mtu,
-		rx:      make([]dataplane.Frame, frames),
+		burst:   frames,
+		rx:      make([]dataplane.Frame, perCycle),
 		empty:   make([]dataplane.Frame, 0, frames),
 		tx:      make([]dataplane.Frame, 0, frames),
 	}

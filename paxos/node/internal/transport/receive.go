@@ -53,9 +53,22 @@ type cursor struct {
 // Call NextFrame once for each. Poll each port at most once in a cycle.
 func (t *Transport) Poll(port int) int {
 	pt := t.ports[port]
-	pt.received = pt.device.RxBurst(pt.rx)
+	pt.received = pt.device.RxBurst(pt.rx[:pt.burst])
 	t.rx.port, t.rx.next = pt, 0
 	return pt.received
+}
+
+// PollAgain reads a further burst from the port of the last Poll, whose frames must all have been
+// read. last is the size of the burst before. It returns 0 unless that was a full one, and the
+// cycle may have more.
+func (t *Transport) PollAgain(last int) int {
+	pt := t.rx.port
+	if last < pt.burst || pt.received == len(pt.rx) {
+		return 0
+	}
+	frames := pt.device.RxBurst(pt.rx[pt.received:][:pt.burst])
+	pt.received += frames
+	return frames
 }
 
 // NextFrame checks the next frame of the burst, and describes it in in. After Messages, call

@@ -145,7 +145,7 @@ func New(c Config) *Transport {
 		counters: c.Counters, config: c,
 	}
 	for _, device := range c.Ports {
-		t.ports = append(t.ports, newPort(device, c.MTU))
+		t.ports = append(t.ports, newPort(device, c.MTU, c.CoalesceDelay > 0))
 	}
 	for _, id := range c.Nodes {
 		t.local = append(t.local, paxos.NodeID(id))
