@@ -145,10 +145,11 @@ func (n *Node) startWriting() {
 	}
 }
 
-// waitsForDisk reports whether a vote or a promise waits for its group commit.
+// waitsForDisk reports whether a vote or a promise waits for a slow group commit. A loop
+// sleeps through those, and keeps polling through quick ones.
 func (n *Node) waitsForDisk() bool {
 	for _, r := range n.roles.acceptors {
-		if r.durable != nil && r.durable.Held.Len() > 0 {
+		if r.durable != nil && r.durable.Held.Len() > 0 && !r.durable.WAL.IsQuick() {
 			return true
 		}
 	}

@@ -47,3 +47,16 @@ func (r *recentWrites) expire(now int64) {
 	}
 	r.period = period
 }
+
+// quickNs is the duration of a group commit up to which polling through it pays: a sleep and a
+// wake-up then add about a sixth to a lone value's latency.
+const quickNs = 200_000
+
+// IsQuick reports whether group commits have lately been quick. Any goroutine may call it.
+func (l *Log) IsQuick() bool { return l.progress.takesNs.Load() < quickNs }
+
+// smoothDuration adds a group commit to the moving average. One stall cannot make a disk slow.
+func (l *Log) smoothDuration(tookNs int64) {
+	average := l.progress.takesNs.Load()
+	l.progress.takesNs.Store(average + (min(tookNs, 4*quickNs)-average)/16)
+}

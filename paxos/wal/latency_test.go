@@ -39,3 +39,25 @@ func TestQuantilesFollowTheDisk(t *testing.T) {
 	now += 60e9
 	want("after a minute without writes", 0)
 }
+
+// A disk stays quick through one stall, and its class follows a lasting change.
+func TestIsQuick(t *testing.T) {
+	disk := newMemory(largeConfig.Segment)
+	l, _ := New(disk, largeConfig, paxos.LogState{})
+	now := int64(1e9)
+	for _, c := range []struct {
+		writes int
+		tookNs int64
+		quick  bool
+	}{{50, 100e3, true}, {1, 500e6, true}, {10, 1e6, false}, {50, 100e3, true}} {
+		for range c.writes {
+			l.Append([]paxos.Record{{Kind: paxos.RecordPromise, Ballot: 1 << 16}}, 0)
+			op, _ := l.Next(now)
+			now += c.tookNs
+			l.Done(now, op.Do(disk))
+		}
+		if l.IsQuick() != c.quick {
+			t.Errorf("after %d writes of %d ns: quick is %v", c.writes, c.tookNs, !c.quick)
+		}
+	}
+}

@@ -142,6 +142,7 @@ type progress struct {
 	resumes atomic.Int64  // when the pause ends: see Config.PauseNs
 	wroteAt atomic.Int64  // see WroteAt
 	total   atomic.Int64  // bytes of all group commits of this run
+	takesNs atomic.Int64  // the smoothed duration of a group commit: see IsQuick
 	shared  atomic.Bool   // a group commit of version 2 is on disk
 	running atomic.Bool   // an operation is under way; changes under the lock
 

@@ -55,6 +55,7 @@ func (l *Log) count(op *Op, now int64, err error) {
 		s.Groups++
 		s.Bytes += uint64(len(op.data))
 		l.meter.times.record(now, took)
+		l.smoothDuration(took)
 	}
 }
 
