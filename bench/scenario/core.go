@@ -21,6 +21,7 @@ import (
 type CoreOptions struct {
 	Sizes       []int  // of a value, in bytes
 	Key         string // "yes", "no" or "both"
+	Log         bool   // the replicas have a log
 	Outstanding int
 	MTU         int
 	Rounds      int // timed rounds of each point
@@ -99,7 +100,7 @@ func (o *CoreOptions) points() (points []core.Point, err error) {
 	}
 	for _, size := range o.Sizes {
 		for _, key := range keys {
-			p := core.Point{Size: size, Key: key, Outstanding: o.Outstanding, MTU: o.MTU}
+			p := core.Point{Size: size, Key: key, Log: o.Log, Outstanding: o.Outstanding, MTU: o.MTU}
 			if err := p.Check(); err != nil {
 				return nil, err
 			}

@@ -16,9 +16,9 @@ func newBenchCore() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "core",
 		Short: "What one dedicated core carries, in a model with an ideal NIC",
-		Long: `Three replicas with storage memory and a client take turns on one thread, over
-ideal zero-copy ports. Only their own cycles are timed. This is a model: no NIC,
-driver or system call takes part. It needs no root, and takes a few seconds.
+		Long: `Three replicas and a client take turns on one thread, over ideal zero-copy
+ports. Only their own cycles are timed. This is a model: no NIC, disk, driver or
+system call takes part. It needs no root, and takes a few seconds.
 
 It prints ns and packets a value and Gbit/s for leader, follower and client.` + usage.More +
 			`A time is the lower quartile of many short rounds. Beside them is the baseline,
@@ -41,6 +41,7 @@ Exit status 1: a replica lost, duplicated or reordered a value.`,
 	f.IntSliceVarP(&o.Sizes, "size", "v", []int{64, 1000, 1400, 4096}, "bytes of a value")
 	f.StringVar(&o.Key, "key", "both", "whether frames are authenticated and encrypted: "+
 		"yes, no or both")
+	f.BoolVar(&o.Log, "log", false, "give each replica a log, whose writer counts as its time")
 	f.IntVarP(&o.Outstanding, "outstanding", "o", 256, "values in flight")
 	f.IntVar(&o.MTU, "mtu", 1500, "payload of a packet, in bytes")
 	usage.OnlyFromCommandLine(c, "key") // the variable names a role's key file

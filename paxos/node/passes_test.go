@@ -2,11 +2,12 @@ package node
 
 import (
 	"fmt"
-	"io"
 	"testing"
 
+	"wirepaxos/internal/discard"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/seal"
 	"wirepaxos/paxos/wal"
 )
@@ -27,25 +28,6 @@ func roleOf(n *Node) int {
 	return 1
 }
 
-// voidStore is a disk that keeps nothing. Like a real one it makes no pass over the bytes in user
-// space.
-type voidStore struct{}
-
-func (voidStore) Segments() ([]int, error)       { return nil, nil }
-func (voidStore) Read(int, []byte) error         { return nil }
-func (voidStore) Create(int) error               { return nil }
-func (voidStore) Write(int, int64, []byte) error { return nil }
-func (voidStore) Sync() error                    { return nil }
-func (voidStore) SetAside() error                { return nil }
-
-// voidState is an application that keeps nothing.
-type voidState struct{}
-
-func (voidState) Restore(io.Reader) error { return nil }
-func (voidState) Checkpoint() func(io.Writer) error {
-	return func(io.Writer) error { return nil }
-}
-
 // BenchmarkDeployed delivers 64 values an operation, with a log, encryption and an MTU of 1,500.
 // tools/counts counts the passes over their bytes.
 func BenchmarkDeployed(b *testing.B) {
@@ -57,13 +39,13 @@ func BenchmarkDeployed(b *testing.B) {
 				c.Keys = keys
 				c.File.Encrypt = true
 				c.File.Storage = cluster.StorageWAL
-				c.States = func(paxos.NodeID) State { return voidState{} }
+				c.States = func(paxos.NodeID) State { return discard.State{} }
 				c.LogStore = func(*cluster.State, cluster.Roles) (wal.Store, error) {
-					return voidStore{}, nil
+					return discard.Store{}, nil
 				}
 				c.LogWaits = func(l *wal.Log) {
 					for op, ok := l.Next(r.now); ok; op, ok = l.Next(r.now) {
-						l.Finish(op, r.now, op.Do(voidStore{}))
+						l.Finish(op, r.now, op.Do(discard.Store{}))
 					}
 				}
 			})
@@ -72,6 +54,7 @@ func BenchmarkDeployed(b *testing.B) {
 			}
 			b.SetBytes(int64(64 * size))
 			for b.Loop() {
+				r.now += wire.Tick // with a real disk, most batches have a timestamp
 				r.run(64)
 			}
 		})

@@ -21,6 +21,7 @@ func TestCounts(t *testing.T) {
 	for _, p := range []Point{
 		{Size: 1000, Outstanding: 1, MTU: 1500},
 		{Size: 4096, Key: true, Outstanding: 64, MTU: 1500},
+		{Size: 4096, Key: true, Log: true, Outstanding: 64, MTU: 1500},
 	} {
 		r, err := Measure(t.Context(), p, &memory, 1, 1)
 		if err != nil {
@@ -104,7 +105,7 @@ func TestAim(t *testing.T) {
 		r := Begin(&text, "", result.Point, 1)
 		r.Add(result)
 		r.End()
-		if !strings.HasSuffix(text.String(), "with a key: "+want+"\n") {
+		if !strings.HasSuffix(text.String(), "with a key, in memory: "+want+"\n") {
 			t.Errorf("it does not say %q:\n%s", want, &text)
 		}
 	}

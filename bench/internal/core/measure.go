@@ -31,6 +31,7 @@ const (
 type Point struct {
 	Size        int  `json:"value_size"`
 	Key         bool `json:"key"` // frames are authenticated and encrypted
+	Log         bool `json:"log"` // the replicas have a log, on a disk that takes no time
 	Outstanding int  `json:"outstanding"`
 	MTU         int  `json:"mtu"`
 }
@@ -162,7 +163,7 @@ func (t *testbed) measure(ctx context.Context, p Point, rounds int) (Result, err
 			ns[i], h.spentNs = append(ns[i], float64(h.spentNs)/float64(values)), 0
 		}
 		for _, h := range path {
-			h.endRound(t.now - turnNs)
+			h.endRound(t.now - t.turnNs)
 		}
 		pprof.SetGoroutineLabels(floorLabels)
 		floorNs = append(floorNs, f.measure()*float64(p.Size))

@@ -41,20 +41,24 @@ type Aim struct {
 func Begin(output io.Writer, command string, p Point, rounds int) *Report {
 	r := &Report{Command: command, Model: model, Machine: bench.ReadMachine(), Rounds: rounds,
 		output: output}
+	storage := "in memory"
+	if p.Log {
+		storage = "with a log"
+	}
 	fmt.Fprintf(output, `%s
 Only their own cycles are timed: no driver, system call or disk.
-%s; MTU %d, %d outstanding, lower quartile of %d rounds.
+%s; %s, MTU %d, %d outstanding, lower quartile of %d rounds.
 
                             ns   packets a value       Gbit/s     floor, ns   leader
   bytes  key  node     a value       in      out     in    out      a value  / floor
-`, model, r.Machine.CPU, p.MTU, p.Outstanding, rounds)
+`, model, r.Machine.CPU, storage, p.MTU, p.Outstanding, rounds)
 	return r
 }
 
 // Add prints a result.
 func (r *Report) Add(result Result) {
 	r.Results = append(r.Results, result)
-	if result.Key && result.Size == aimSize {
+	if result.Key && !result.Log && result.Size == aimSize {
 		r.Aim = &Aim{Size: aimSize, Measured: result.Ratio, Bound: aimRatio,
 			Met: result.Ratio <= aimRatio}
 	}
@@ -102,6 +106,6 @@ Gbit/s are on the wire, if that node's core is never idle. The follower is the b
 The floor is one AES-128-GCM decryption and one encryption of a value's bytes, in runs of 16 KiB.
 Every replica delivered every value, once and in order.
 
-Aim: the leader at most %d times the floor at %d bytes with a key: %s
+Aim: the leader at most %d times the floor at %d bytes with a key, in memory: %s
 `, aimRatio, aimSize, verdict)
 }

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/discard"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
@@ -21,9 +22,10 @@ const (
 
 	// Virtual times.
 	startNs     = 1e9
-	turnNs      = 10_000 // in which every node has one turn
-	voteDelayNs = 50_000 // that of a loop that spins
-	timeoutNs   = 10e9   // without a reply or a delivery
+	turnNs      = 10_000  // in which every node has one turn
+	logTurnNs   = 250_000 // the same with a log: as with a real disk, many batches get a timestamp
+	voteDelayNs = 50_000  // that of a loop that spins
+	timeoutNs   = 10e9    // without a reply or a delivery
 )
 
 // host is a node with its port.
@@ -42,6 +44,7 @@ type testbed struct {
 	ports  []*port // of the hosts
 	load   *load
 	now    paxos.Time
+	turnNs paxos.Time
 	drawn  uint64
 	labels context.Context // of the time between cycles in a CPU profile
 
@@ -55,6 +58,9 @@ func clusterFile(p Point) (*cluster.File, error) {
 	f := cluster.New()
 	f.Name, f.Transport, f.Storage = "core", cluster.TransportAFXDP, cluster.StorageMemory
 	f.MTU, f.Encrypt = p.MTU, p.Key
+	if p.Log {
+		f.Storage = cluster.StorageWAL
+	}
 	if p.Size > paxos.MaxValue(node.MTU(f)) {
 		f.MaxValue = int64(p.Size)
 	}
@@ -75,7 +81,10 @@ func newTestbed(ctx context.Context, p Point, m *Memory) (*testbed, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &testbed{load: newLoad(p.Size), now: startNs, labels: ctx, memory: m}
+	t := &testbed{load: newLoad(p.Size), now: startNs, turnNs: turnNs, labels: ctx, memory: m}
+	if p.Log {
+		t.turnNs = logTurnNs
+	}
 	t.dir, err = os.MkdirTemp("", "wirepaxos-core-")
 	if err != nil {
 		return nil, err
@@ -122,9 +131,25 @@ func (t *testbed) addHost(f *cluster.File, p Point, keys seal.Keys) (err error) 
 			c.Ways[e.Key] = node.Way{Peer: dataplane.Peer(i)}
 		}
 	}
+	if p.Log {
+		t.addLog(&c)
+	}
 	h.node, err = node.New(c)
 	t.hosts, t.ports = append(t.hosts, h), append(t.ports, h.port)
 	return err
+}
+
+// addLog gives a node a log whose disk takes no time. The writer works in the node's cycle.
+func (t *testbed) addLog(c *node.Config) {
+	c.States = func(paxos.NodeID) node.State { return discard.State{} }
+	c.LogStore = func(*cluster.State, cluster.Roles) (wal.Store, error) {
+		return discard.Store{}, nil
+	}
+	c.LogWaits = func(l *wal.Log) {
+		for op, ok := l.Next(t.now); ok; op, ok = l.Next(t.now) {
+			l.Finish(op, t.now, op.Do(discard.Store{}))
+		}
+	}
 }
 
 func (t *testbed) close() (err error) {
@@ -147,7 +172,7 @@ func (t *testbed) round(values int) error {
 
 // runUntil takes turns until count has all wanted values. It reports false if count stalls.
 func (t *testbed) runUntil(count *uint64) bool {
-	for last, since := *count, t.now; *count < t.load.wanted; t.now += turnNs {
+	for last, since := *count, t.now; *count < t.load.wanted; t.now += t.turnNs {
 		for i, h := range t.hosts {
 			pprof.SetGoroutineLabels(h.labels)
 			h.turn(t.now)
