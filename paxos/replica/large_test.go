@@ -194,7 +194,7 @@ func TestFrozenPartsAreNotGiven(t *testing.T) {
 	for _, frozen := range []bool{false, true} {
 		var p parts
 		s := submission{queue: &queue{waitlist: waitlist{prompt: func() {}}},
-			command: bytes.Repeat([]byte("0123456789"), 60), partBytes: 13}
+			command: bytes.Repeat([]byte("0123456789"), maxReused/8), partBytes: 3001}
 		s.next()
 		var command []byte
 		for i, q := range s.waiting {
@@ -204,7 +204,7 @@ func TestFrozenPartsAreNotGiven(t *testing.T) {
 			command, _ = p.add(q.value)
 		}
 		if !bytes.Equal(command, s.command) || p.shared != frozen {
-			t.Errorf("frozen: %v, shared: %v: %q", frozen, p.shared, command)
+			t.Errorf("frozen: %v, shared: %v: %d bytes", frozen, p.shared, len(command))
 		}
 	}
 }
@@ -225,5 +225,31 @@ func TestClientPassesLargeOnes(t *testing.T) {
 	must(t, errors.Join(<-ended, <-ended))
 	if first := linesOf(t, all[0], m)[0]; len(first) != 1 {
 		t.Errorf("the first command has %d bytes", len(first))
+	}
+}
+
+// A command of moderate size reuses the memory of the one before, so the state machine may not
+// keep it. Nothing of the earlier command shows, even through parts that overlap.
+func TestPartsReuseMemory(t *testing.T) {
+	var p parts
+	join := func(values ...[]byte) (command []byte) {
+		for _, v := range values {
+			command, _ = p.add(v)
+		}
+		return command
+	}
+	half := func(command uint64, offset int) []byte {
+		return append(appendPartHeader(nil, command, 4, offset), 'a'+byte(command), 'z')
+	}
+	first := join(half(1, 0), half(1, 2))
+	if string(first) != "bzbz" || !p.shared {
+		t.Fatalf("the first command is %q; shared is %v", first, p.shared)
+	}
+	second := join(half(2, 0), half(2, 0))
+	if string(second) != "cz\x00\x00" || &second[0] != &first[0] {
+		t.Errorf("the second command is %q, at %p after %p", second, second, first)
+	}
+	if join(partsOf(3, maxReused+1)...); p.shared {
+		t.Error("a large command is not given to the state machine")
 	}
 }

@@ -56,6 +56,10 @@ type Config struct {
 	MTU     int
 	Send    func(peer int, frame []byte) // copies a frame and sends it, or drops it
 
+	// SetSegmenting turns the port's UDP segmentation offload on or off, which begins off. It is
+	// nil for a port that has none.
+	SetSegmenting func(on bool)
+
 	// Roster gets the members' addresses, separated by blanks, from each probe. It may be nil, and
 	// may call SetPeer.
 	Roster func(version uint32, addresses string)
@@ -91,6 +95,7 @@ type Caller struct {
 	flows      []*flow
 	last       paxos.Time // the last latency sample
 	lossyUntil paxos.Time // a call or a part was lost lossyNs before
+	offload    offload
 	Ended      []*Call
 
 	draft draft
@@ -208,6 +213,7 @@ func (c *Caller) Step(now paxos.Time) {
 			l.checkTimeouts()
 		}
 	}
+	c.chooseOffload()
 	if now >= c.probeAt {
 		c.probe()
 		c.Acknowledge()

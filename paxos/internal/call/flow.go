@@ -114,7 +114,7 @@ func (f *flow) step() {
 		p := &r.parts[r.index]
 		p.flying = false
 		p.wasLost = true
-		c.lossyUntil = c.now + lossyNs
+		c.noteLoss()
 		f.link.Lost(c.now, p.sentAt, r.frameBytes())
 		f.sent, f.lost = f.sent[1:], append(f.lost, r)
 	}
