@@ -72,6 +72,7 @@ func build(root, out string) ([]string, error) {
 	for _, name := range documents {
 		b.add(filepath.Join(root, name), "/usr/share/doc/wirepaxos/"+filepath.Base(name), 0o644)
 	}
+	b.add(filepath.Join(root, "paxos/delivery/wirepaxos.h"), "/usr/include/wirepaxos.h", 0o644)
 	b.add(filepath.Join(root, "tools/package/needrestart/wirepaxos.conf"),
 		"/etc/needrestart/conf.d/wirepaxos.conf", 0o644).Type = files.TypeConfigNoReplace
 	if err := b.relink(); err != nil {

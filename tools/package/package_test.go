@@ -126,6 +126,7 @@ func TestLongPackage(t *testing.T) {
 	for _, path := range []string{"/usr/bin/paxoskv", "/usr/share/bash-completion/completions/wirepaxos",
 		"/usr/share/man/man1/wirepaxos-nic-attach.1.gz", "/usr/share/doc/wirepaxos/RUNBOOK.md",
 		"/usr/share/wirepaxos/monitoring/alerts.yml", "/usr/share/wirepaxos/dissector/wirepaxos.lua",
+		"/usr/include/wirepaxos.h",
 		"/usr/share/doc/wirepaxos/latency.svg", "/etc/wirepaxos/node-1.env.example",
 		"/etc/wirepaxos/paxoskv-1.env.example", "/etc/needrestart/conf.d/wirepaxos.conf"} {
 		if _, err := os.Stat(root + path); err != nil {
