@@ -100,6 +100,7 @@ type Learner struct {
 	time     logclock.Learner
 	level    level.State
 	roster   Roster
+	run      uint64 // see Run
 
 	window   votes.Window          // votes and values above the watermark
 	ledger   group.Ledger          // whose votes count

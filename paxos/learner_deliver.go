@@ -176,6 +176,9 @@ func (l *Learner) applySession(v *Value, i Instance, out *Outbox) {
 	switch {
 	case a.Fresh:
 		l.Counters.Opened++
+		if a.Generation == 1 && !l.group.Durable {
+			l.run = a.Token
+		}
 	case a.Status != StatusOpened && a.Status != StatusClosed:
 		l.Counters.Rejected++
 	}
@@ -189,6 +192,15 @@ func (l *Learner) applySession(v *Value, i Instance, out *Outbox) {
 	wire.SetNextSequence(m, a.Next)
 	wire.SetOpenToken(m, a.Token)
 }
+
+// Run tells the runs of a cluster in memory apart, which all have the same cluster id. It is the
+// random token of the first session, so it is known before the first value. It is 0 with storage
+// "wal", and after a snapshot from release 0.10.0 or earlier.
+func (l *Learner) Run() uint64 { return l.run }
+
+// HasService reports whether the log is that of replicas with a state machine. They apply only
+// their own values.
+func (l *Learner) HasService() bool { return l.sessions.HadCommands() }
 
 // applyChange applies a membership change that was chosen in instance i, and sends the result to
 // the leader and to the other roles of this node. All other roles learn memberships from learners,

@@ -36,7 +36,7 @@ func (l *Learner) SavedBelow() Instance { return l.register.Saved() }
 func (l *Learner) State(buffer []byte) LearnerState {
 	log, start := l.history.Log(), len(buffer)
 	head := checkpoint.Head{Time: l.time, Members: l.Members(), Level: l.Level(), Terms: log.Terms,
-		Roster: l.roster}
+		Roster: l.roster, Run: l.run}
 	buffer = slices.Grow(head.Append(buffer), l.sessions.Len*session.EntrySize)
 	end := len(buffer) + l.sessions.Save(buffer[len(buffer):cap(buffer)])
 	return LearnerState{Instance: l.window.Next(), Values: log.Values, Hash: log.Hash,
@@ -79,6 +79,7 @@ func (l *Learner) install(s *LearnerState, h *checkpoint.Head) {
 	l.history.Restore(&lineage.Log{Values: s.Values, Hash: s.Hash, Terms: h.Terms})
 	l.level.Restore(h.Level)
 	l.time = h.Time
+	l.run = h.Run
 	l.timeSessions()
 	if s.Instance > l.group.First {
 		l.group.Set(h.Members, &l.group.Acceptor)

@@ -68,7 +68,7 @@ func TestRing(t *testing.T) {
 	}
 	defer c.Close()
 	fmt.Fprint(c, "XADD log * v four\r\n")
-	const id = "$3\r\n3-1\r\n"
+	id := fmt.Sprintf("$18\r\n3-%d\r\n", l.History())
 	if got := make([]byte, len(id)); c.SetDeadline(time.Now().Add(testBound)) != nil {
 		t.Error("no deadline")
 	} else if _, err := io.ReadFull(c, got); err != nil || string(got) != id {

@@ -67,6 +67,15 @@ func IsTerminal(f *os.File) bool {
 	return err == nil
 }
 
+// BootID identifies this boot of the machine. If the kernel does not tell it, the result is random.
+func BootID() string {
+	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return rand.Text()
+	}
+	return string(id)
+}
+
 // Random returns 64 unpredictable bits, never 0.
 func Random() uint64 {
 	var b [8]byte

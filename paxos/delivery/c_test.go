@@ -101,6 +101,21 @@ func TestHeaderReads(t *testing.T) {
 	readInC(t)
 }
 
+func TestHeaderReadsEvents(t *testing.T) {
+	tier.System(t)
+	program := compileReader(t, "gcc", "-std=c11")
+	f, dir := cluster.New(), t.TempDir()
+	f.Storage = cluster.StorageWAL
+	e := publishEvents(t, f, dir)
+	defer e.Close()
+	e.Append(7, 0, []byte("fill"))
+	cmd := exec.Command(program, filepath.Join(dir, "wirepaxos-log-test"), "events")
+	out, err := cmd.CombinedOutput()
+	if err != nil || string(out) != fmt.Sprintf("7-%d fill\n", e.History()) {
+		t.Errorf("%q, %v", out, err)
+	}
+}
+
 func TestLongHeaderUnderValgrind(t *testing.T) {
 	tier.Long(t)
 	if _, err := exec.LookPath("valgrind"); err != nil {

@@ -14,5 +14,8 @@
 //  4. Close tells all others that the log has ended, and removes the file. A learner that was
 //     killed leaves it, and continues it after the restart.
 //
+// A position counts in a history, which a disaster recovery or a new run ends (history.go). The
+// events of a service are published in a log of the same kind (events.go).
+//
 // LAYOUT.md describes the file byte by byte. Programs in C and C++ include wirepaxos.h.
 package delivery

@@ -58,6 +58,14 @@ func (f *file) lock(at int) bool {
 // isLocked reports whether another open file holds the lock on a byte.
 func (f *file) isLocked(at int) bool { return sys.IsLocked(f.fd, int64(at)) }
 
+// isBeingMade reports whether a file without a layout may yet get one. A learner creates the file
+// before it can lock it.
+func (f *file) isBeingMade() bool {
+	var st unix.Stat_t
+	isEmpty := unix.Fstat(f.fd, &st) == nil && st.Size == 0
+	return isEmpty || f.isLocked(0)
+}
+
 // mapPart maps a part of the file. All of its pages exist.
 func (f *file) mapPart(from, to, protection int) (memory, error) {
 	m, err := unix.Mmap(f.fd, int64(from), to-from, protection, unix.MAP_SHARED)

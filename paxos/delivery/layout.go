@@ -24,10 +24,13 @@ const (
 	atCluster  = 40
 	atSettings = 48
 	atShared   = 56
+	atEvents   = 64
 	atNext     = 128
 	atOldest   = 256
 	atStarts   = 384
 	atEnded    = 392
+	atHistory  = 400
+	atBoot     = 408
 
 	entryBytes = 64
 
@@ -73,6 +76,7 @@ type layout struct {
 	cluster  uint64
 	settings uint32
 	group    uint16
+	events   bool // the values are the events of a service
 }
 
 // newLayout returns the layout of a log. Without submitters largest is 0.
@@ -112,6 +116,9 @@ func (f *layout) write(m memory) {
 	m.word64(atCluster).Store(f.cluster)
 	m.word64(atSettings).Store(uint64(f.settings))
 	m.word64(atShared).Store(uint64(f.shared()))
+	if f.events {
+		m.word32(atEvents).Store(1)
+	}
 	m.word64(atMagic).Store(magic)
 }
 
@@ -135,12 +142,14 @@ func readLayout(m memory, size int64) (f layout, err error) {
 		largest: int(m.word32(atLargest).Load()), group: uint16(m.word32(atGroup).Load()),
 		cluster:  m.word64(atCluster).Load(),
 		settings: uint32(m.word64(atSettings).Load()),
+		events:   m.word32(atEvents).Load() != 0,
 	}
 	if f.bytes < minBytes || f.bytes > maxBytes || f.largest > paxos.MaxValueBytes {
 		return f, errDamaged
 	}
 	made := newLayout(f.bytes, f.largest)
 	made.cluster, made.settings, made.group = f.cluster, f.settings, f.group
+	made.events = f.events
 	if made != f || int64(f.size()) != size {
 		return f, errDamaged
 	}

@@ -85,11 +85,13 @@ func (w *Writer) republish(onLoop func(func())) error {
 		return err
 	}
 	other.memory.word64(atStarts).Store(old.Starts())
+	other.memory.word64(atBoot).Store(old.memory.word64(atBoot).Load())
 	other.catchUp(old)
 	other.catchUp(old) // with what has come meanwhile, so that little is left for the loop
 	w.stopWaking()
 	onLoop(func() {
 		other.catchUp(old)
+		other.name(w.history())
 		w.output, other.output = other.output, w.output
 		if w.submissions != nil {
 			w.submissions.attach(w.memory[w.file.layout.shared():], &w.file.layout)

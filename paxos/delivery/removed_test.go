@@ -48,7 +48,7 @@ func TestRepublishLosesNothing(t *testing.T) {
 	removeLog(t, dir)
 	err := w.republish(func(f func()) {
 		if next == 5000 {
-			if _, err := Open(dir, "test"); !errors.Is(err, errNoLog) {
+			if _, err := Open(dir, "test"); !errors.Is(err, errStarting) {
 				t.Errorf("the log opens before it is whole: %v", err)
 			}
 		}

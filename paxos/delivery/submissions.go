@@ -89,6 +89,9 @@ type submissions struct {
 	polls     bool           // the loop spins, and polls for submissions itself
 	now       paxos.Time
 
+	// hasService reports whether the cluster runs a state machine, which ignores these values.
+	hasService func() bool
+
 	ended atomic.Bool // wakeOnSubmit has to return
 }
 
@@ -102,7 +105,7 @@ type sent struct {
 }
 
 func newSubmissions(shared memory, f *layout) *submissions {
-	s := &submissions{again: 1<<63 - 1}
+	s := &submissions{again: 1<<63 - 1, hasService: func() bool { return false }}
 	s.attach(shared, f)
 	return s
 }
@@ -195,6 +198,10 @@ func (s *submissions) submit(t *tray, cell int) bool {
 	if !t.state(cell).CompareAndSwap(cellAsked, cellTaken) {
 		return true // canceled by its submitter
 	}
+	if s.hasService() {
+		t.answer(cell, NotApplied, NoPosition)
+		return true
+	}
 	c := t.cell(cell)
 	length := min(int(c.word32(atCellLength).Load()), t.layout.largest)
 	if !s.client.Submit(0, c[cellHeader:][:length]) {
@@ -217,6 +224,9 @@ func (s *submissions) delivered(d *paxos.Delivery) {
 func (s *submissions) finish(slot *sent, status Status, position uint64) {
 	if slot.due != 0 {
 		s.late--
+	}
+	if s.hasService() { // the learner was behind when it took the value
+		status, position = NotApplied, NoPosition
 	}
 	slot.sequence = 0
 	slot.tray.answer(slot.cell, status, position)

@@ -38,6 +38,9 @@ const (
 	abandoned // the learner has taken the value, and the goroutine has gone
 )
 
+var errService = errors.New("the cluster runs a service, which applies only the commands of its " +
+	"replicas and their clients: submit it through one of those")
+
 // Submit appends a value to the log of all learners, and returns its position. An error is
 // NotApplied or Unknown, and says why. The position is NoPosition if this learner missed the value.
 func (l *Log) Submit(ctx context.Context, value []byte) (position uint64, err error) {
@@ -72,6 +75,8 @@ func (l *Log) Submit(ctx context.Context, value []byte) (position uint64, err er
 	switch {
 	case a.status == Applied:
 		return a.position, nil
+	case err == nil && a.status == NotApplied:
+		err = errService
 	case err == nil:
 		err = errors.New("the session of its learner expired, or the learner was killed")
 	}
@@ -95,6 +100,9 @@ func (l *Log) submitting() (*submitter, error) {
 		return l.submitter, nil
 	}
 	f := &l.file.layout
+	if f.events {
+		return nil, errService
+	}
 	if f.trays == 0 {
 		return nil, l.file.errorf("its learner submits nothing: make its node a client too, with " +
 			`roles = ["learner", "client"] in the cluster file`)

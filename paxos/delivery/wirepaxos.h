@@ -1,6 +1,7 @@
 /*
  * Reads the log of a wirepaxos learner of this host, and submits values. The learner runs with
- * --ring NAME. For C11 and C++11 on 64-bit Linux; there is nothing to link.
+ * --ring NAME. A replica with Config.Events publishes its service's events in such a log too, which
+ * takes no submissions. For C11 and C++11 on 64-bit Linux; there is nothing to link.
  *
  *	wirepaxos *log = wirepaxos_open("NAME", WIREPAXOS_OLDEST);
  *	wirepaxos_value v;
@@ -52,7 +53,7 @@ enum {
 	WIREPAXOS_NONE,  /* nothing new: ask again, or wait */
 	WIREPAXOS_VALUE, /* v has the next value */
 	WIREPAXOS_LOST,  /* v.lost values were overwritten, or missed by the learner; go on */
-	WIREPAXOS_ENDED  /* the learner has ended: open the log again at v.position */
+	WIREPAXOS_ENDED  /* the learner has ended: see wirepaxos_history to go on at v.position */
 };
 
 /* What wirepaxos_submit returns. */
@@ -189,14 +190,15 @@ static inline int wirepaxos_map(wirepaxos *log)
 	if (fstat(log->file, &st) != 0)
 		return errno;
 	if (st.st_size < (off_t)WIREPAXOS_HEADER)
-		return EPROTO;
+		return st.st_size == 0 ? ENOENT : EPROTO;
 	part = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, log->file, 0);
 	if (part == MAP_FAILED)
 		return errno;
 	log->memory = form = (char *)part;
 	log->shared_size = (uint64_t)st.st_size;
-	if (wirepaxos_get64(form) == 0 || memcmp(form, "wpaxdlog", 8) != 0 ||
-	    wirepaxos_get32(form + 8) != 1)
+	if (wirepaxos_get64(form) == 0)
+		return ENOENT; /* its learner is making it */
+	if (memcmp(form, "wpaxdlog", 8) != 0 || wirepaxos_get32(form + 8) != 1)
 		return EPROTO;
 	log->values = wirepaxos_get32(form + 12);
 	log->bytes = wirepaxos_get64(form + 16);
@@ -231,8 +233,8 @@ static inline void wirepaxos_close(wirepaxos *log)
 
 /*
  * Opens a log by its name, or by the path of its file, to read from a position on. Returns NULL and
- * sets errno: ENOENT if no learner runs with this --ring, EACCES if it is another user's, EPROTO if
- * it is of another release.
+ * sets errno: ENOENT if no learner runs with this --ring or it is still starting, EACCES if it is
+ * another user's, EPROTO if it is of another release.
  */
 static inline wirepaxos *wirepaxos_open(const char *name, uint64_t position)
 {
@@ -260,6 +262,17 @@ static inline wirepaxos *wirepaxos_open(const char *name, uint64_t position)
 	else if (position == WIREPAXOS_NEWEST)
 		log->position = wirepaxos_get64(log->memory + 128);
 	return log;
+}
+
+/*
+ * Returns the id of the history that positions count in. It changes with a disaster recovery, and
+ * with each run of a cluster in memory. So store it with a position, and after opening the log at
+ * that position, compare it before you use the first value. 0: it is not known yet, or the learner
+ * is of release 0.10.0 or earlier.
+ */
+static inline uint64_t wirepaxos_history(wirepaxos *log)
+{
+	return wirepaxos_get64(log->memory + 400);
 }
 
 /* Copies the entry and the value at the position. The learner may write there meanwhile. */
@@ -352,8 +365,8 @@ static inline int wirepaxos_claim(wirepaxos *log)
  * Appends a value to the log of all learners, and stores its position (UINT64_MAX if this learner
  * missed it). Waits for timeout_ms milliseconds at the most, -1: without a limit. When it gives up,
  * it takes the value back, unless the learner has submitted it. errno is EMSGSIZE if the value is
- * too large, ENOTSUP if the learner's node is no client, EBUSY if there are too many submitters,
- * ESHUTDOWN if the learner has ended, and ETIMEDOUT.
+ * too large, ENOTSUP if the learner's node is no client or the cluster runs a service, EBUSY if
+ * there are too many submitters, ESHUTDOWN if the learner has ended, and ETIMEDOUT.
  */
 static inline int wirepaxos_submit(wirepaxos *log, const void *data, uint32_t length,
 				   int timeout_ms, uint64_t *position)
@@ -398,6 +411,8 @@ static inline int wirepaxos_submit(wirepaxos *log, const void *data, uint32_t le
 	status = wirepaxos_get32(cell + 4);
 	*position = wirepaxos_get64(cell + 8);
 	wirepaxos_set32(state, 0);
+	if (status == WIREPAXOS_NOT_APPLIED)
+		errno = ENOTSUP;
 	return (int)status;
 }
 

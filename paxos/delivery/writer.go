@@ -23,10 +23,23 @@ type Config struct {
 	Bytes int    // of values, a power of two; DefaultBytes by default
 }
 
+// resolve returns the path of the log's file, and the bytes of its values.
+func (c Config) resolve() (path string, bytes int, err error) {
+	bytes = cmp.Or(c.Bytes, DefaultBytes)
+	if bytes < minBytes || bytes > maxBytes || bytes&(bytes-1) != 0 {
+		return "", 0, fmt.Errorf("ring %s: %d bytes: want a power of two from %d to %d", c.Name,
+			bytes, minBytes, maxBytes)
+	}
+	path, err = pathOf(c.Dir, c.Name)
+	return path, bytes, err
+}
+
 // Writer publishes the log of a learner. Its loop calls it.
 type Writer struct {
 	output
-	learner paxos.NodeID // the one of the process that is published
+	learner paxos.NodeID   // the one of the process that is published
+	source  *paxos.Learner // its role; nil before Attend
+	cluster *cluster.File
 
 	submissions *submissions // nil: the process has no client node
 	prompt      func()       // wakes the loop for submissions; nil: that is not needed
@@ -44,6 +57,7 @@ type output struct {
 	entries []entry
 	words   []uint64 // the ring of values
 	arrived bell
+	view    view
 
 	// Local copies of the file's header fields.
 	next, oldest uint64
@@ -57,14 +71,9 @@ type output struct {
 // The log passes values on without reading them. So unless s names a feature level, the learner
 // accepts any application feature level, and never blocks an upgrade.
 func Publish(c Config, s *node.Spec) (*Writer, error) {
-	path, err := pathOf(c.Dir, c.Name)
+	path, bytes, err := c.resolve()
 	if err != nil {
 		return nil, err
-	}
-	c.Bytes = cmp.Or(c.Bytes, DefaultBytes)
-	if c.Bytes < minBytes || c.Bytes > maxBytes || c.Bytes&(c.Bytes-1) != 0 {
-		return nil, fmt.Errorf("ring %s: %d bytes: want a power of two from %d to %d", c.Name,
-			c.Bytes, minBytes, maxBytes)
 	}
 	w := &Writer{warn: warnerOf(s)}
 	largest := 0
@@ -83,9 +92,9 @@ func Publish(c Config, s *node.Spec) (*Writer, error) {
 	if w.learner == 0 {
 		return nil, fmt.Errorf("ring %s: none of the nodes %v is a learner", c.Name, s.Nodes)
 	}
-	layout := newLayout(c.Bytes, largest)
+	layout := newLayout(bytes, largest)
 	layout.cluster, layout.group, layout.settings = s.File.Cluster, s.File.Group, s.File.Settings()
-	if err := w.open(path, layout); err != nil {
+	if err := w.begin(path, layout, s.File); err != nil {
 		return nil, err
 	}
 	s.Deliver, s.AllowGaps, s.Level = w.deliver, true, cmp.Or(s.Level, paxos.AnyLevel)
@@ -125,6 +134,38 @@ func (s state) Restore(r io.Reader) error {
 	return err
 }
 
+// begin opens the log of a cluster. A cluster in memory may have begun anew since a learner was
+// killed, so it does not continue that learner's log.
+func (w *Writer) begin(path string, want layout, f *cluster.File) error {
+	w.cluster = f
+	if err := w.open(path, want); err != nil {
+		return err
+	}
+	if isDurable(f) {
+		w.name(HistoryOf(f, 0))
+		return nil
+	}
+	if w.memory.word64(atStarts).Load() == 1 {
+		return nil
+	}
+	return w.renew()
+}
+
+// renew ends the log, and opens an empty one in its place. After an error the writer is closed.
+func (w *Writer) renew() error {
+	old := w.output
+	boot := old.memory.word64(atBoot).Load()
+	if err := w.Close(); err != nil {
+		return err
+	}
+	w.output = output{}
+	if err := w.begin(old.file.path, old.file.layout, w.cluster); err != nil {
+		return err
+	}
+	w.memory.word64(atBoot).Store(boot)
+	return nil
+}
+
 func (w *Writer) open(path string, want layout) error {
 	if err := w.hold(path, want); err != nil {
 		return err
@@ -146,7 +187,8 @@ func (w *Writer) hold(path string, want layout) error {
 		return err
 	}
 	w.file, w.memory = f, m
-	w.entries, w.words = m.entries(want.values), m.words(want.words(), want.bytes)
+	w.view = m.view(&want)
+	w.entries, w.words = w.view.entries, w.view.words
 	w.arrived = m[want.shared():].bell(atArrived)
 	if found {
 		w.resume()
@@ -177,6 +219,9 @@ func (w *Writer) deliver(id paxos.NodeID, d *paxos.Delivery) {
 	if id != w.learner {
 		return
 	}
+	if w.source != nil && w.history() == 0 {
+		w.name(HistoryOf(w.cluster, w.source.Run()))
+	}
 	if d.Position > w.next {
 		w.jump(d.Position)
 	}
@@ -193,6 +238,7 @@ func (w *Writer) jump(position uint64) {
 	w.drop(position)
 	w.next = position
 	w.memory.word64(atNext).Swap(position)
+	w.arrived.ring()
 }
 
 func (w *Writer) append(d *paxos.Delivery) {
@@ -242,6 +288,14 @@ func (w *Writer) drop(below uint64) {
 // Attend makes the process serve submissions from other processes, and publishes the log again if
 // its file is removed. Call it before the process runs. It returns at once.
 func (w *Writer) Attend(p *node.Process) {
+	p.Roles(func(id paxos.NodeID, role any) {
+		if l, ok := role.(*paxos.Learner); ok && id == w.learner {
+			w.source = l
+		}
+	})
+	if w.submissions != nil {
+		w.submissions.hasService = w.source.HasService
+	}
 	switch idle := p.Idle(); {
 	case w.submissions == nil:
 	case idle == dataplane.IdleSpin || idle == dataplane.IdleYield:
@@ -268,12 +322,16 @@ func (w *Writer) stopWaking() {
 }
 
 // Close ends the log and removes its file. Readers can still read what was published.
-func (w *Writer) Close() error {
+func (w *Writer) Close() error { return w.close(true) }
+
+func (w *Writer) close(ends bool) error {
 	if w.stopWatch != nil {
 		w.stopWatch()
 	}
 	w.stopWaking()
-	w.file.end()
+	if ends {
+		w.file.end()
+	}
 	if err := errors.Join(unix.Munmap(w.memory), unix.Close(w.file.fd)); err != nil {
 		return w.file.errorf("close: %w", err)
 	}

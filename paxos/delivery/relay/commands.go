@@ -112,6 +112,7 @@ func (c *connection) xadd(args []string) {
 	defer end()
 	c.relay.lock.RLock()
 	position, err := c.relay.log.Submit(ctx, []byte(args[4]))
+	history := c.relay.log.History()
 	c.relay.lock.RUnlock()
 	switch {
 	case errors.Is(err, delivery.NotApplied):
@@ -121,7 +122,7 @@ func (c *connection) xadd(args []string) {
 	case position == delivery.NoPosition:
 		c.WriteError("NOID it was applied, and the learner missed it: its id is not known")
 	default:
-		c.WriteBulkString(formatID(position))
+		c.WriteBulkString(formatID(position, history))
 	}
 }
 

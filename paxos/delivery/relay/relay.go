@@ -54,13 +54,16 @@ type Relay struct {
 }
 
 // Open opens the log and listens.
-func Open(c Config) (*Relay, error) {
+func Open(c Config) (*Relay, error) { return OpenContext(context.Background(), c) }
+
+// OpenContext is Open with a limit on the wait for a log that its learner is making.
+func OpenContext(ctx context.Context, c Config) (*Relay, error) {
 	host, port, err := net.SplitHostPort(c.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("--listen %s: %w: want HOST:PORT", c.Listen, err)
 	}
 	host = cmp.Or(host, "127.0.0.1")
-	l, err := delivery.Open(c.Dir, c.Ring)
+	l, err := delivery.OpenContext(ctx, c.Dir, c.Ring)
 	if err != nil {
 		return nil, err
 	}
@@ -124,6 +127,7 @@ func (r *Relay) follow(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		next.Expect(0) // each client's id names its own history
 		r.lock.Lock()
 		old := r.log
 		r.log = next
@@ -134,12 +138,12 @@ func (r *Relay) follow(ctx context.Context) error {
 	}
 }
 
-// next returns the next position to be written.
-func (r *Relay) next() uint64 {
+// end returns the next position to be written.
+func (r *Relay) end() bound {
 	r.lock.RLock()
 	defer r.lock.RUnlock()
 	_, next := r.log.Bounds()
-	return next
+	return bound{next, r.log.History()}
 }
 
 // wait returns when a position may be read, when the context ends, and sometimes spuriously. Any
@@ -148,12 +152,12 @@ func (r *Relay) wait(ctx context.Context, position uint64) {
 	r.sleeping.Lock()
 	if r.arrived == nil {
 		r.arrived = make(chan struct{})
-		next := r.next()
+		next := r.end().position
 		r.running.Go(func() { r.sleep(next) })
 	}
 	arrived := r.arrived
 	r.sleeping.Unlock()
-	if r.next() > position {
+	if r.end().position > position {
 		return // the value arrived before sleep began to wait
 	}
 	select {

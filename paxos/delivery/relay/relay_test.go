@@ -104,6 +104,7 @@ type redis struct {
 	t *testing.T
 	net.Conn
 	input *bufio.Reader
+	relay *Relay
 }
 
 func dial(t *testing.T, r *Relay) *redis {
@@ -116,22 +117,31 @@ func dial(t *testing.T, r *Relay) *redis {
 	if err := c.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
-	return &redis{t, c, bufio.NewReader(c)}
+	return &redis{t, c, bufio.NewReader(c), r}
 }
 
 func (c *redis) send(words ...string) {
 	c.t.Helper()
 	b := redcon.AppendArray(nil, len(words))
 	for _, w := range words {
-		b = redcon.AppendBulkString(b, w)
+		b = redcon.AppendBulkString(b, strings.ReplaceAll(w, "-H", c.relay.history()))
 	}
 	if _, err := c.Write(b); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
+// history returns the end of the relay's ids, which the tests write as -H.
+func (r *Relay) history() string { return fmt.Sprint("-", r.end().history) }
+
 // reply reads an answer: lists in brackets, errors and nulls as they come.
 func (c *redis) reply() string {
+	c.t.Helper()
+	reply := c.read()
+	return strings.ReplaceAll(reply, c.relay.history(), "-H")
+}
+
+func (c *redis) read() string {
 	c.t.Helper()
 	line, err := c.input.ReadString('\n')
 	if err != nil {
@@ -157,7 +167,7 @@ func (c *redis) reply() string {
 	}
 	parts := make([]string, n)
 	for i := range parts {
-		parts[i] = c.reply()
+		parts[i] = c.read()
 	}
 	return "[" + strings.Join(parts, " ") + "]"
 }
@@ -181,26 +191,27 @@ func TestCommands(t *testing.T) {
 		{"GET a b", "-ERR unknown command 'GET', with args beginning with: 'a' 'b' "},
 		{"XLEN", "-ERR wrong number of arguments for 'xlen' command"},
 		{"XREAD BLOCK 1 STREAMS log 0", "*-1"},
-		{"XADD log * v one", "0-1"},
-		{"XADD log * v two", "1-1"},
-		{"XADD log * v three", "2-1"},
+		{"XADD log * v one", "0-H"},
+		{"XADD log * v two", "1-H"},
+		{"XADD log * v three", "2-H"},
 		{"XADD log 5-1 v four", "-ERR the only form here is XADD log * v DATA"},
 		{"XLEN log", ":3"},
-		{"XRANGE log - +", "[[0-1 [v one]] [1-1 [v two]] [2-1 [v three]]]"},
-		{"XRANGE log 1 1", "[[1-1 [v two]]]"},
-		{"XRANGE log (0-1 (2-1", "[[1-1 [v two]]]"},
-		{"XRANGE log 1-2 + COUNT 5", "[[2-1 [v three]]]"},
-		{"XRANGE log - + COUNT 1", "[[0-1 [v one]]]"},
+		{"XRANGE log - +", "[[0-H [v one]] [1-H [v two]] [2-H [v three]]]"},
+		{"XRANGE log 1 1", "[[1-H [v two]]]"},
+		{"XRANGE log (0-H (2-H", "[[1-H [v two]]]"},
+		{"XRANGE log (0-1 2-1", "[[1-H [v two]] [2-H [v three]]]"},
+		{"XRANGE log 1-2 + COUNT 5", "[[2-H [v three]]]"},
+		{"XRANGE log - + COUNT 1", "[[0-H [v one]]]"},
 		{"XRANGE log x +", "-ERR Invalid stream ID specified as stream command argument"},
 		{"XRANGE other - +", "[]"},
-		{"XREAD COUNT 2 STREAMS log 0", "[[log [[0-1 [v one]] [1-1 [v two]]]]]"},
-		{"XREAD STREAMS log 1-1", "[[log [[2-1 [v three]]]]]"},
+		{"XREAD COUNT 2 STREAMS log 0", "[[log [[0-H [v one]] [1-H [v two]]]]]"},
+		{"XREAD STREAMS log 1-H", "[[log [[2-H [v three]]]]]"},
 		{"XREAD STREAMS log $", "*-1"},
 		{"XREAD COUNT 1 log 0", "-ERR syntax error"},
 		{"HELLO 4", "-NOPROTO unsupported protocol version"},
 		{"HELLO 3", "[server wirepaxos version 7.0.0 proto :3 mode standalone role master modules []]"},
-		{"XREAD STREAMS log 1-1", "[log [[2-1 [v three]]]]"},
-		{"XREAD STREAMS log 2-1", "_"},
+		{"XREAD STREAMS log 1-H", "[log [[2-H [v three]]]]"},
+		{"XREAD STREAMS log 2-H", "_"},
 		{"QUIT", "+OK"},
 	} {
 		c.expect(x.want, x.command)
@@ -253,9 +264,9 @@ func TestBlockedReads(t *testing.T) {
 	stalltest.Poll{Timeout: testTimeout}.Await(t, "one client has gone",
 		func() bool { return r.listener.Len() == clients-1 },
 		func() string { return fmt.Sprintf("%d of %d are there", r.listener.Len(), clients) })
-	dial(t, r).expect("0-1", "XADD log * v x")
+	dial(t, r).expect("0-H", "XADD log * v x")
 	for _, c := range all[1:] {
-		if got := c.reply(); got != "[[log [[0-1 [v x]]]]]" {
+		if got := c.reply(); got != "[[log [[0-H [v x]]]]]" {
 			t.Errorf("a client that waited got %s", got)
 		}
 	}
@@ -264,7 +275,7 @@ func TestBlockedReads(t *testing.T) {
 // What arrives between a read and the wait after it ends the wait.
 func TestWaitLooksAgain(t *testing.T) {
 	r := newRelay(t, newLearner(t))
-	dial(t, r).expect("0-1", "XADD log * v x")
+	dial(t, r).expect("0-H", "XADD log * v x")
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	if r.wait(ctx, 0); ctx.Err() != nil {
@@ -277,17 +288,32 @@ func TestLostEntries(t *testing.T) {
 	c := dial(t, newRelay(t, newLearner(t)))
 	data := strings.Repeat("x", 60_000)
 	for i := range 8 {
-		c.expect(fmt.Sprintf("%d-1", i), "XADD log * v "+data)
+		c.expect(fmt.Sprintf("%d-H", i), "XADD log * v "+data)
 	}
-	c.send("XREAD", "STREAMS", "log", "0-1")
+	c.send("XREAD", "STREAMS", "log", "0-H")
 	told := c.reply()
 	_, id, found := strings.Cut(told, "go on with ")
-	if !strings.HasPrefix(told, "-LOST the entries 1-1 to ") || !found {
+	if !strings.HasPrefix(told, "-LOST the entries 1-H to ") || !found {
 		t.Fatalf("a late client gets %s", told)
 	}
-	entry := fmt.Sprintf("[[log [[%s-1 [v %s]]]]]", id, data)
+	entry := fmt.Sprintf("[[log [[%s-H [v %s]]]]]", id, data)
 	c.expect(entry, "XREAD COUNT 1 STREAMS log "+id)
 	c.expect(entry, "XREAD COUNT 1 STREAMS log 0")
+}
+
+// An id of another cluster or run is refused. One of this history may be counted up or down.
+func TestIDNamesItsHistory(t *testing.T) {
+	r := newRelay(t, newLearner(t))
+	c := dial(t, r)
+	c.expect("0-H", "XADD log * v one")
+	c.expect("1-H", "XADD log * v two")
+	history := r.end().history
+	c.expect("[[1-H [v two]]]", fmt.Sprintf("XRANGE log 0-%d +", history+1))
+	c.expect("[[0-H [v one]]]", fmt.Sprintf("XRANGE log - 1-%d", history-1))
+	for _, command := range []string{"XREAD STREAMS log 0-%d", "XREAD BLOCK 0 STREAMS log 7-%d",
+		"XRANGE log 1-%d +", "XRANGE log - 1-%d"} {
+		c.expect("-"+errHistory.Error(), fmt.Sprintf(command, history^4))
+	}
 }
 
 // The relay outlives its learner, and ids go on.
@@ -295,8 +321,8 @@ func TestLearnerRestarts(t *testing.T) {
 	l := newLearner(t)
 	r := newRelay(t, l)
 	c := dial(t, r)
-	c.expect("0-1", "XADD log * v one")
-	c.send("XREAD", "BLOCK", "0", "STREAMS", "log", "0-1")
+	c.expect("0-H", "XADD log * v one")
+	c.send("XREAD", "BLOCK", "0", "STREAMS", "log", "0-H")
 	l.stop()
 	l.start()
 	other := dial(t, r)
@@ -304,12 +330,12 @@ func TestLearnerRestarts(t *testing.T) {
 	stalltest.Poll{Timeout: testTimeout}.Await(t, "the relay takes values again", func() bool {
 		other.send("XADD", "log", "*", "v", "two")
 		got = other.reply()
-		if got != "1-1" && !strings.HasPrefix(got, "-NOTAPPLIED") {
+		if got != "1-H" && !strings.HasPrefix(got, "-NOTAPPLIED") {
 			t.Fatal(got)
 		}
-		return got == "1-1"
+		return got == "1-H"
 	}, func() string { return got })
-	if got := c.reply(); got != "[[log [[1-1 [v two]]]]]" {
+	if got := c.reply(); got != "[[log [[1-H [v two]]]]]" {
 		t.Errorf("a client that waited got %s", got)
 	}
 }
@@ -323,12 +349,13 @@ func TestRedisCLI(t *testing.T) {
 	r := newRelay(t, newLearner(t))
 	_, port, _ := net.SplitHostPort(r.Addr().String())
 	for _, x := range []struct{ command, want string }{
-		{"xadd log * v one", "0-1\n"},
-		{"-3 xread block 0 streams log 0", "log 0-1\nv\none\n"},
-		{"xrange log - +", "0-1\nv\none\n"},
+		{"xadd log * v one", "0-H\n"},
+		{"-3 xread block 0 streams log 0", "log 0-H\nv\none\n"},
+		{"xrange log - +", "0-H\nv\none\n"},
 	} {
 		args := append([]string{"-p", port}, strings.Fields(x.command)...)
-		if out, err := exec.Command(program, args...).CombinedOutput(); string(out) != x.want {
+		out, err := exec.Command(program, args...).CombinedOutput()
+		if strings.ReplaceAll(string(out), r.history(), "-H") != x.want {
 			t.Errorf("%s: %q, %v", x.command, out, err)
 		}
 	}

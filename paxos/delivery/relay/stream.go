@@ -14,53 +14,10 @@ import (
 	"wirepaxos/paxos/delivery"
 )
 
-// The id of an entry is its position, a dash and 1. It is not POSITION-0, because to Redis 0-0 is
-// the id before all others: nobody could read position 0 with XREAD.
-
-func formatID(position uint64) string { return strconv.FormatUint(position, 10) + "-1" }
-
-const badID = "Invalid stream ID specified as stream command argument"
-
-// parseID parses POSITION or POSITION-N. N defaults to rest.
-func parseID(text string, rest uint64) (position, n uint64, err error) {
-	first, second, both := strings.Cut(text, "-")
-	position, err = strconv.ParseUint(first, 10, 64)
-	if err == nil && both {
-		rest, err = strconv.ParseUint(second, 10, 64)
-	}
-	return position, rest, err
-}
-
-// parseStart returns the first position of a range.
-func parseStart(text string) (uint64, error) {
-	if text == "-" {
-		return 0, nil
-	}
-	text, exclusive := strings.CutPrefix(text, "(")
-	position, n, err := parseID(text, 0)
-	if n > 1 || n == 1 && exclusive {
-		position++
-	}
-	return position, err
-}
-
-// parseEnd returns the exclusive end position of a range.
-func parseEnd(text string) (uint64, error) {
-	if text == "+" {
-		return math.MaxUint64, nil
-	}
-	text, exclusive := strings.CutPrefix(text, "(")
-	position, n, err := parseID(text, math.MaxUint64)
-	if n > 1 || n == 1 && !exclusive {
-		position++
-	}
-	return position, err
-}
-
 // found is the result of a read, encoded as the entries of a reply.
 type found struct {
 	count int
-	next  uint64 // position
+	next  bound
 	reply []byte
 }
 
@@ -70,31 +27,38 @@ const maxReply = 1 << 20
 // read reads up to count values (-1: no limit) at positions [from, until). If from is 0, it starts
 // at the oldest available value. Any other lost value is an error that says where to resume. If
 // partly is set and values were already read, it returns those instead of the error.
-func (r *Relay) read(from, until uint64, count int, partly bool) (f found, err error) {
+func (r *Relay) read(from, until bound, count int, partly bool) (f found, err error) {
 	r.lock.RLock()
 	defer r.lock.RUnlock()
 	f.next = from
 	var v delivery.Value
-	for f.next < until && f.count != count && !(partly && len(f.reply) > maxReply) {
+	for f.next.position < until.position && f.count != count {
+		if partly && len(f.reply) > maxReply {
+			break
+		}
+		err := r.log.Read(f.next.position, &v)
+		history := r.log.History() // only now: it is named before the first value
 		var lost *delivery.LostError
-		switch err := r.log.Read(f.next, &v); {
+		switch {
+		case delivery.Differ(from.history, history), delivery.Differ(until.history, history):
+			return f, errHistory
 		case err == nil:
-			f.next++
+			f.next.position++
 			f.count++
 			f.reply = redcon.AppendArray(f.reply, 2)
-			f.reply = redcon.AppendBulkString(f.reply, formatID(v.Position))
+			f.reply = redcon.AppendBulkString(f.reply, formatID(v.Position, history))
 			f.reply = redcon.AppendArray(f.reply, 2)
 			f.reply = redcon.AppendBulkString(f.reply, field)
 			f.reply = redcon.AppendBulk(f.reply, v.Data)
 		case !errors.As(err, &lost):
 			return f, nil // nothing is there yet
-		case from == 0 && f.count == 0:
-			f.next = lost.Oldest
+		case from.position == 0 && f.count == 0:
+			f.next.position = lost.Oldest
 		case partly && f.count > 0:
 			return f, nil
 		default:
 			return f, fmt.Errorf("LOST the entries %s to %s are not there any more: go on with %d",
-				formatID(lost.Position), formatID(lost.Oldest-1), lost.Oldest)
+				formatID(lost.Position, history), formatID(lost.Oldest-1, history), lost.Oldest)
 		}
 	}
 	return f, nil
@@ -159,7 +123,7 @@ func (c *connection) xread(args []string) {
 		c.refuse(err.Error())
 		return
 	}
-	from := c.relay.next()
+	from := c.relay.end()
 	if q.id != "$" {
 		from, err = parseStart("(" + q.id)
 		if err != nil {
@@ -175,7 +139,7 @@ func (c *connection) xread(args []string) {
 	var f found
 	for {
 		if q.key == stream {
-			f, err = c.relay.read(from, math.MaxUint64, q.count, true)
+			f, err = c.relay.read(from, bound{position: math.MaxUint64}, q.count, true)
 			if err != nil {
 				c.WriteError(err.Error())
 				return
@@ -192,7 +156,7 @@ func (c *connection) xread(args []string) {
 			<-ctx.Done()
 			continue
 		}
-		c.relay.wait(ctx, f.next)
+		c.relay.wait(ctx, f.next.position)
 	}
 	if c.protocol == 3 {
 		c.pairs(1)

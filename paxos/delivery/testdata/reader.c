@@ -70,6 +70,17 @@ static int submit_all(wirepaxos *log, int count)
 	return 0;
 }
 
+/* Prints the events of a log with their history, and whether a submission is refused. */
+static int print_events(wirepaxos *log)
+{
+	wirepaxos_value v;
+	uint64_t position;
+	while (wirepaxos_next(log, &v) == WIREPAXOS_VALUE)
+		printf("%lu-%lu %.*s\n", (unsigned long)v.position, (unsigned long)wirepaxos_history(log),
+		       (int)v.length, (const char *)v.data);
+	return wirepaxos_submit(log, "x", 1, 0, &position) != WIREPAXOS_NOT_APPLIED || errno != ENOTSUP;
+}
+
 int main(int count, char **arguments)
 {
 	wirepaxos *log = wirepaxos_open(arguments[1], WIREPAXOS_OLDEST);
@@ -78,7 +89,12 @@ int main(int count, char **arguments)
 		perror(arguments[1]);
 		return 1;
 	}
-	status = count > 2 ? submit_all(log, atoi(arguments[2])) : read_all(log);
+	if (count == 2)
+		status = read_all(log);
+	else if (strcmp(arguments[2], "events") == 0)
+		status = print_events(log);
+	else
+		status = submit_all(log, atoi(arguments[2]));
 	wirepaxos_close(log);
 	return status;
 }

@@ -21,6 +21,7 @@ type Head struct {
 	Level   wire.Level
 	Terms   lineage.Terms
 	Roster  wire.Roster
+	Run     uint64 // of a cluster in memory; 0: it is not known
 }
 
 // The second word of an entry is one of these marks, or a lower number: instance or time.
@@ -28,6 +29,9 @@ const (
 	// Learners that predate feature levels reject a level as a damaged membership. The terms follow
 	// the level: release 0.2.0 ignores those bytes, and reads the level from each such entry.
 	levelMark, termsOffset = 1<<64 - 1, 24
+
+	// The run follows the terms. Releases up to 0.10.0 ignore it, and write 0.
+	runOffset = session.EntrySize - 8
 
 	// The encoded roster takes as many entries as it needs.
 	rosterMark, rosterOffset = levelMark - 1, 16
@@ -47,10 +51,15 @@ func (h *Head) Append(b []byte) []byte {
 	if h.Members.Epoch != wire.FirstEpoch {
 		h.Members.Encode(entry()[8:])
 	}
-	for k := 0; k < h.Terms.Entries() || k == 0 && h.Level != (wire.Level{}); k++ {
+	entries := h.Terms.Entries()
+	if h.Level != (wire.Level{}) || h.Run != 0 {
+		entries = max(entries, 1)
+	}
+	for k := range entries {
 		e := entry()
 		wire.Put2(e[8:], levelMark, wire.LevelBits(h.Level))
 		h.Terms.Save(e[termsOffset:], k)
+		le.PutUint64(e[runOffset:], h.Run)
 	}
 	if h.Roster.Version != 0 {
 		roster := wire.EncodeRoster(h.Roster)
@@ -78,6 +87,7 @@ func Read(b []byte, first wire.Membership) (h Head, sessions []byte, ok bool) {
 		case le.Uint64(b[8:]) == levelMark:
 			h.Level = wire.LevelOf(le.Uint64(b[16:]))
 			h.Terms.Load(b[termsOffset:])
+			h.Run = le.Uint64(b[runOffset:])
 		default:
 			h.Members, ok = wire.DecodeMembership(b[8:session.EntrySize])
 		}

@@ -18,6 +18,8 @@ type Table struct {
 	Opened uint32 // the latest generation issued
 	idle   wire.Instance
 
+	hadCommands bool // a session for commands was inserted since Reset
+
 	timed  bool   // wire.LevelEviction is in force
 	second uint32 // of the replicated clock; 0 unless timed
 
@@ -52,6 +54,7 @@ func (t *Table) Reset(opened uint32) {
 	clear(t.starts[:])
 	t.Len = 0
 	t.Opened = opened
+	t.hadCommands = false
 	t.timed = false
 	t.second = 0
 }
@@ -78,6 +81,9 @@ func (t *Table) Of(c wire.ClientID) *session {
 	return nil
 }
 
+// HadCommands reports whether the table has held a session for commands since it was loaded.
+func (t *Table) HadCommands() bool { return t.hadCommands }
+
 // insert adds a session that is last used by instance i. The client has none, and there is room.
 // The caller sets its generation.
 func (t *Table) insert(c wire.ClientID, i wire.Instance) *session {
@@ -87,6 +93,7 @@ func (t *Table) insert(c wire.ClientID, i wire.Instance) *session {
 	s := &t.pool[at]
 	*s = session{client: c, base: 1, last: i, key: i, heapIndex: int32(t.Len)}
 	t.Len++
+	t.hadCommands = t.hadCommands || wire.SubmitsCommands(c)
 	t.order = append(t.order, at)
 	t.up(t.Len - 1)
 	return s

@@ -3,10 +3,10 @@ package storage
 import (
 	"crypto/rand"
 	"fmt"
-	"os"
 
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/wire"
 )
@@ -16,8 +16,8 @@ import (
 // the result is random.
 func MountID(s *cluster.State) uint64 {
 	var dir unix.Stat_t
-	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil || unix.Stat(s.Dir(), &dir) != nil {
+	boot := []byte(sys.BootID())
+	if unix.Stat(s.Dir(), &dir) != nil {
 		boot = []byte(rand.Text())
 	}
 	return wire.Digest(fmt.Append(boot, dir.Dev, dir.Ino)) | 1
