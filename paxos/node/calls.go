@@ -41,6 +41,7 @@ func (n *Node) addCalls(c *Config) {
 	if s.mtu > 0 {
 		id, group := paxos.Cluster(c.File.Cluster), paxos.Group(c.File.Group)
 		s.Server = call.NewServer(s, s.callee.Store(), id, group, c.Keys, s.mtu)
+		s.ServeEvents(s.callee.Events())
 		n.calls = s
 	}
 }
@@ -77,6 +78,15 @@ func (s *calls) answer(now paxos.Time) (work int) {
 	s.Tick(now)
 	s.Flush()
 	s.net.FlushCalls()
+	return work
+}
+
+// publish sends new events to the followers. They leave after the other frames of the cycle.
+func (s *calls) publish() (work int) {
+	work = s.SendEvents()
+	if work > 0 {
+		s.net.FlushCalls()
+	}
 	return work
 }
 

@@ -68,6 +68,8 @@ func (w *reads) Callee() call.Callee {
 
 func (c *callee) Store() *call.Store { return c.applier.callers.store }
 
+func (c *callee) Events() call.Events { return c.applier.events.kept }
+
 func (c *callee) Limit(now paxos.Time) (bytes int, flags call.Flags) {
 	if q := c.applier.queue; q.caughtUp.Load() && q.refused() == nil {
 		flags = call.Serves

@@ -35,8 +35,10 @@ type Client struct {
 	canceled bool  // the context of a call has ended
 	closed   bool
 	watched  *watch        // of the last command
-	released sync.Cond     // signals that the driver has left
+	released sync.Cond     // signals that the driver has left, or has received events
 	wake     chan struct{} // of the client's goroutine
+
+	following int // calls of Subscription.Next that wait
 
 	trimmedBytes uint64 // received until the last trim
 	trimmedAt    int64
@@ -153,6 +155,9 @@ func (c *Client) drive(ended func() bool) {
 		work := c.receive(now)
 		c.step(now)
 		work += c.finish()
+		if c.following > 0 && c.caller.HasEvents() {
+			c.released.Broadcast()
+		}
 		if ended() || c.closed {
 			break
 		}
@@ -173,8 +178,10 @@ func (c *Client) drive(ended func() bool) {
 	c.alert()
 }
 
-// isAwaited reports whether a user has a call, or is about to make the next.
-func (c *Client) isAwaited() bool { return c.caller.Pending() || c.waking.Load() > 0 }
+// isAwaited reports whether a user waits, or is about to make the next call.
+func (c *Client) isAwaited() bool {
+	return c.caller.Pending() || c.waking.Load() > 0 || c.following > 0
+}
 
 // isQuick reports whether a user waits, and the last call that was measured ended within a spin.
 func (c *Client) isQuick() bool {

@@ -19,6 +19,7 @@ type core struct {
 
 func (c *core) init(f *cluster.File, m Machine) {
 	c.applier.init(m, &c.queue)
+	c.applier.initEvents(f)
 	c.reads = reads{applier: &c.applier, queue: &c.queue, retry: int64(f.Timing.ClientRetry)}
 	c.reads.follow(0)
 	c.reads.ticker.init()
@@ -39,6 +40,7 @@ func (c *core) begin(prompt func()) {
 
 // deliver runs on the loop.
 func (c *core) deliver(_ paxos.NodeID, d *paxos.Delivery) {
+	c.applier.events.nameHistory()
 	slot := c.queue.delivered(d)
 	if slot != notOurs {
 		c.reads.clock.noteOwn(c.queue.sentAt[slot], d.Time)

@@ -28,6 +28,8 @@ type DeadlineMachine interface {
 type Tick struct {
 	Time  time.Duration // as in Command
 	Level uint32        // likewise
+
+	*Emitter // likewise
 }
 
 // Passed reports whether a deadline has passed. If that is a command's Time plus d, then d has
@@ -148,7 +150,8 @@ func (a *applier) promptTicker() {
 
 // now returns the time and the feature level of the current record.
 func (a *applier) now() Tick {
-	return Tick{time.Duration(a.metadata.time + a.skipped), a.metadata.level.Application}
+	return Tick{Time: time.Duration(a.metadata.time + a.skipped),
+		Level: a.metadata.level.Application, Emitter: a.events.emitter}
 }
 
 func (a *applier) overdue() bool {

@@ -87,6 +87,9 @@ func (s *digests) Refuse(why *paxos.Event) {
 		s.queue.refuse(byState, nil, false)
 		return
 	}
+	if why.Kind == paxos.EventDiverged {
+		s.applier.events.isWrong.Store(true)
+	}
 	s.queue.refuse(byState, eventError{"this replica ", *why}, why.Kind == paxos.EventDiverged)
 }
 

@@ -134,6 +134,19 @@
 // Client.QueryStale leaves out the read index. A query has at most MaxQuery bytes. It waits while
 // its replica holds 64 MiB of results that are being fetched. (paxos/PROTOCOL.md, "Calls")
 //
+// # Events
+//
+// A result reaches only its submitter. Apply and Expire can also publish events, by Command.Emit
+// and Tick.Emit. Each has an EventPosition, which is the same on every replica. Adding events to a
+// running service needs a feature level: see "Upgrades".
+//
+// A replica with Config.Events keeps its latest events in a ring in shared memory, also across its
+// restart. Processes of its machine read that with package delivery. Client.Follow and
+// Stream.Follow get the events on any host, once and in order, from whichever replica has them.
+//
+// No replica waits for a follower. One that is too late gets ErrGap, and starts again from the
+// state and the position that Client.QueryPosition returns. (docs/events.md)
+//
 // # On disk
 //
 // A DiskMachine keeps its state in a database, and needs storage "wal". The replica never copies
@@ -233,6 +246,7 @@ package replica
 //	overload        backlog.go, pace.go
 //	deadlines       deadline.go, clock.go
 //	remote clients  dial.go, client.go, pending.go; on the replica calls.go, queries.go
+//	events          events.go; followers in events_client.go, events_stream.go
 //	on disk         database.go, stuck.go
 //	on the loop     share.go, guest.go
 //	stalls          stall.go, diagnose.go

@@ -112,6 +112,7 @@ func (r *Replica) abort(err error) error {
 	ended := make(chan struct{})
 	go func() {
 		r.running.Wait()
+		_ = r.applier.events.close() // keep the original error
 		close(ended)
 	}()
 	if running := r.watchdog.await(ended); running != nil {

@@ -13,4 +13,5 @@ var (
 	_ call.Application   = (*reads)(nil)
 	_ verify.Application = (*reads)(nil)
 	_ app.Timed          = (*feeder)(nil)
+	_ app.Publisher      = (*feeder)(nil)
 )

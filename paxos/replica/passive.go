@@ -7,6 +7,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/call"
 	"wirepaxos/paxos/node"
 )
 
@@ -99,6 +100,14 @@ func (w *reads) ApplyWhile(clock func() int64, goesOn func() bool) {
 		a.apply(r)
 		return true
 	})
+}
+
+// KeepEvents gives each event to record, and serves remote followers from kept. The simulator calls
+// it on Passive.Reader, before the node opens. The result is the state machine's Emitter.
+func (w *reads) KeepEvents(record func(index uint64, event []byte), kept call.Events) *Emitter {
+	e := &w.applier.events
+	e.record, e.kept = record, kept
+	return e.emitter
 }
 
 // SetDeadline tells a new call of Passive.Submit when it will be given up, as a context would. The

@@ -145,6 +145,9 @@ func (a *applier) executeQuery(value []byte) (status call.Status, result []byte)
 	status = call.Failed
 	defer a.survive()
 	result = a.callers.machine.Query(value[kindSize:])
+	if value[0] == kindPositioned {
+		result = a.events.withPosition(result)
+	}
 	return call.Result, result
 }
 

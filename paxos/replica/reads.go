@@ -75,6 +75,7 @@ func (w *reads) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due p
 	}
 	w.advance.note(l, w.queue.returned)
 	w.clock.noteLogged(dataplane.Now, l.Time())
+	w.applier.events.noteLearner(l)
 	w.behind = l.Behind()
 	w.backlog, w.lags = l.Backlog(now)
 	if w.callee != nil {

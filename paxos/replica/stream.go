@@ -44,6 +44,8 @@ type Stream struct {
 	unflushed   int    // commands that were offered since the last Flush
 	partsBytes  int    // of the open commands
 
+	events streamEvents
+
 	applied   uint64 // the commands below are known to be applied
 	cause     error  // why the stream has ended; nil: it runs
 	diagnosis string // at that time
@@ -162,6 +164,7 @@ func (s *Stream) Cycle(now int64) (work int) {
 		s.startAgain()
 	}
 	s.report()
+	work += s.events.report()
 	return work + s.Flush(now)
 }
 
@@ -249,7 +252,7 @@ func (s *Stream) Deadline() int64 {
 	switch {
 	case s.closed:
 		return math.MaxInt64
-	case s.unflushed > 0:
+	case s.unflushed > 0, s.events.isDue():
 		return 0
 	}
 	return s.client.caller.Deadline()
@@ -310,6 +313,7 @@ func (s *Stream) Close() error {
 		return nil
 	}
 	s.closed = true
+	s.events.close()
 	s.end(errStreamClosed)
 	s.client.endPolling()
 	err := s.client.Close()

@@ -337,7 +337,7 @@ function wirepaxos.dissector(tvb, pinfo, root)
 	end
 	if tvb(3, 1):uint() == 9 then -- a call frame has a header of its own, and an encrypted body
 		local type = ({"Hello", "Welcome", "Calls", "Answers", "Refusal", "Queries",
-			"Stale Queries", "Members", "Roster", "Parts"})[tvb(4, 1):uint()] or "?"
+			"Stale Queries", "Members", "Roster", "Parts", "Follow", "Events"})[tvb(4, 1):uint()] or "?"
 		pinfo.cols.info = string.format("caller %s: %s", tvb(8, 8):le_uint64():tohex(), type)
 		return
 	end

@@ -43,3 +43,9 @@ type Database interface {
 	// Ahead reports whether the database may have more than the learner has delivered.
 	Ahead() bool
 }
+
+// Publisher is a node.State that may keep events for followers.
+type Publisher interface {
+	// KeepsEvents reports whether it does. A snapshot then leaves a gap in them, and the log none.
+	KeepsEvents() bool
+}

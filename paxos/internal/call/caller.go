@@ -98,6 +98,9 @@ type Caller struct {
 	offload    offload
 	Ended      []*Call
 
+	followers []*Follower
+	follows   uint32 // counts the calls of Follow
+
 	draft draft
 	out   []byte
 	body  [MaxValue]byte
@@ -175,6 +178,9 @@ func (c *Caller) Deadline() paxos.Time {
 	for _, f := range c.flows {
 		due = min(due, f.deadline())
 	}
+	for _, f := range c.followers {
+		due = min(due, f.deadline())
+	}
 	return due
 }
 
@@ -229,6 +235,9 @@ func (c *Caller) Step(now paxos.Time) {
 		f.step()
 	}
 	c.flush()
+	for _, f := range c.followers {
+		f.step()
+	}
 }
 
 // flush sends the draft.

@@ -21,6 +21,8 @@
 // A result or a query that exceeds a frame waits in the replica's Store (store.go). The caller
 // moves it in parts, within a congestion window (flow.go, lane_parts.go, server_parts.go).
 //
+// A Follower gets the events of the service from one replica (follow.go, server_follow.go).
+//
 // Nothing here does I/O, and only the Store is shared by two goroutines. PROTOCOL.md, "Calls", has
 // the rules, and WIRE.md the formats.
 package call
@@ -65,6 +67,8 @@ const (
 	typeMembers // a probe that asks for the roster
 	typeRoster
 	typeParts // requests for parts of results, and parts of queries
+	typeFollow
+	typeEvents
 )
 
 // Kind says how a replica treats a call.

@@ -210,13 +210,14 @@ func (c *Caller) Receive(now paxos.Time, frame []byte) {
 	c.checkLevel(&h.State)
 	p := &c.peers[h.peer]
 	awaited := p.hello != 0 && h.number == p.hello
+	isSealedReply := h.kind == typeAnswers || h.kind == typeRoster || h.kind == typeEvents
 	switch {
 	case h.kind == typeRefusal && awaited:
 		p.refusedAt = now
 	case h.kind == typeWelcome && awaited && c.key.signed(frame):
 		p.hello = 0
 		c.connect(p, &h, frame)
-	case (h.kind == typeAnswers || h.kind == typeRoster) && p.aead != nil && h.ticket == p.ticket:
+	case isSealedReply && p.aead != nil && h.ticket == p.ticket:
 		body, drop := p.open(c.body[:], frame, &h)
 		if drop != paxos.DropNone {
 			return
@@ -224,6 +225,8 @@ func (c *Caller) Receive(now paxos.Time, frame []byte) {
 		c.heard(p, &h, len(body) == 0 || h.kind == typeRoster)
 		if h.kind == typeAnswers {
 			c.readAnswers(body, int(h.peer))
+		} else if h.kind == typeEvents {
+			c.readEvents(body, int(h.peer))
 		} else if len(body) >= 4 && p.ready && c.cfg.Roster != nil {
 			if c.roster != string(body[4:]) { // else a probe would allocate
 				c.roster = string(body[4:])

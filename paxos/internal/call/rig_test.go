@@ -253,6 +253,9 @@ func (f *fakeReplica) execute(data []byte) (Status, []byte) {
 // cycle does what a replica does without a frame.
 func (f *fakeReplica) cycle() {
 	f.Tick(f.rig.now)
+	if !f.down {
+		f.SendEvents()
+	}
 	for ; !f.busy && len(f.backlog) > 0; f.backlog = f.backlog[1:] {
 		f.query(f.backlog[0])
 	}

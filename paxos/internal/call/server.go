@@ -16,6 +16,8 @@ type Callee interface {
 	Limit(now paxos.Time) (bytes int, flags Flags)
 	// Store returns the store of its long results and queries.
 	Store() *Store
+	// Events returns the events that it keeps, or nil.
+	Events() Events
 	// Submit copies a valid value, for the log. It may drop the value: callers retry. It may
 	// also decline some of the calls, by Server.Filter.
 	Submit(value []byte, s *Server)
@@ -54,6 +56,8 @@ type Server struct {
 	hand     int       // in all: the next candidate for eviction
 	serial   uint64    // of the last ticket
 	revoked  uint64    // tickets up to this serial open no connection
+
+	feeds feeds
 
 	line  waitingLine
 	gated *served // the sender of the last value of Receive; nil: it cannot be declined
@@ -134,7 +138,7 @@ func (s *Server) Receive(now paxos.Time, frame []byte, from dataplane.Addr) (val
 		return nil, 0, s.welcome(frame, &h, from)
 	case h.group != s.group:
 		return nil, 0, paxos.DropGroup
-	case kind < 0 && h.kind != typeMembers && h.kind != typeParts:
+	case kind < 0 && h.kind != typeMembers && h.kind != typeParts && h.kind != typeFollow:
 		return nil, 0, paxos.DropFrameKind
 	}
 	c, value, drop := s.open(frame, &h, from)
@@ -150,6 +154,9 @@ func (s *Server) Receive(now paxos.Time, frame []byte, from dataplane.Addr) (val
 	if h.kind == typeMembers {
 		s.sendRoster(c)
 		return nil, 0, paxos.DropNone
+	}
+	if h.kind == typeFollow {
+		return nil, 0, s.follow(c, value)
 	}
 	if len(value) > 0 && (!Valid(value) || HeadOf(value).Caller != c.caller) {
 		return nil, 0, paxos.DropMessage

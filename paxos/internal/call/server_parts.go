@@ -63,6 +63,7 @@ func (s *Server) Tick(now paxos.Time) {
 		return
 	}
 	s.sweepAt = now + probeNs
+	s.feeds.sweep(now)
 	s.collect()
 	for _, c := range s.all {
 		for i := range c.holdings {

@@ -29,6 +29,8 @@ type Journal struct {
 	disk    DiskState // State, or nil
 	timed   app.Timed // likewise
 
+	prefersLog bool // a snapshot costs a peer more than the log, whatever their sizes
+
 	marks     []mark // in the order of the log
 	gaps      uint64 // so far
 	transfers uint64 // gaps caused by installing a snapshot
@@ -229,7 +231,7 @@ func (j *Journal) logLimit(size int64) int64 {
 // if the log does not reach that far. cheap says that a snapshot would be no better.
 func (j *Journal) History(from paxos.Instance) (h *wal.History, cheap bool) {
 	h = j.nodeLog.WAL.History(j.nodeLog.Store, from)
-	return h, h != nil && (from >= j.last.at || h.Bytes() <= j.last.size || j.disk != nil)
+	return h, h != nil && (from >= j.last.at || h.Bytes() <= j.last.size || j.prefersLog)
 }
 
 // replayIsLong reports whether a restart would repeat much more work than a checkpoint costs.

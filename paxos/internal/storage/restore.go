@@ -104,6 +104,8 @@ func newJournal(c *JournalConfig) *Journal {
 	if j.disk == nil { // a replay skips what the database has
 		j.timed, _ = c.State.(app.Timed)
 	}
+	publisher, ok := c.State.(app.Publisher)
+	j.prefersLog = j.disk != nil || (ok && publisher.KeepsEvents())
 	a := c.Acceptor
 	j.voted = func(r *paxos.Record) bool { return a != nil && a.Holds(r.Instance, r.Data) }
 	j.save.work = wal.NewWork(fmt.Sprintf("learner %d", c.Log.Config.Identity.Node),

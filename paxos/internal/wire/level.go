@@ -52,6 +52,9 @@ const LevelStreams = 9
 // LevelXXH3 is the library level from which the running hash and commit records use XXH3.
 const LevelXXH3 = 9
 
+// LevelEvents is the library level from which all replicas count the events of a state machine.
+const LevelEvents = 9
+
 // AnyLevel, as a component of a Level, means that every feature level is supported. It is for a
 // learner that has no application or only forwards values.
 const AnyLevel uint32 = 1<<32 - 1

@@ -1,0 +1,319 @@
+package replica
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync/atomic"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/delivery"
+	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/wire"
+)
+
+// A replica's side of events. Only their number is replicated state. The applier copies each event
+// into a ring in shared memory, from which the loop serves remote followers.
+
+// MaxEvent is the size of the largest event in bytes.
+const MaxEvent = call.MaxEvent
+
+var errLongEvent = fmt.Errorf("replica: an event has at most %d bytes", MaxEvent)
+
+// EventRing says where a replica keeps its latest events. See "Events" in the package's
+// description.
+type EventRing struct {
+	// Name is the ring's name, as for "wirepaxos tail". Each replica on a machine needs its own.
+	// With "" the replica keeps no events.
+	Name string
+	// Bytes is the ring's capacity, a power of two from 256 KiB to 32 GiB; 0: 16 MiB. It holds at
+	// most one event for each 128 bytes. The ring's file is half as large again.
+	Bytes int
+	// Dir has the ring's file; "": /dev/shm, or in a cluster of Local the state directory.
+	Dir string
+}
+
+// EmittingDiskMachine is a DiskMachine that emits events. After a restart the replica does not
+// apply the commands that the database has, so it cannot count their events.
+type EmittingDiskMachine interface {
+	DiskMachine
+	// Emitted returns the number of events that the state has led to. Apply and Expire store what
+	// Emitter.Emitted returns at their end, atomically with their effect. Checkpoint and Restore
+	// carry it with the state.
+	Emitted() uint64
+}
+
+// Emitter takes the events of a state machine. Command and Tick have one, which is valid until
+// Apply or Expire returns. A nil Emitter drops all events.
+type Emitter struct {
+	count  uint64
+	drops  bool                             // see withholdsEvents
+	record func(index uint64, event []byte) // may be nil
+
+	ring     *delivery.EventWriter // may be nil
+	instance paxos.Instance
+	awaited  atomic.Bool // the loop wants to be woken for the next event
+	wake     func()
+}
+
+// NewEmitter returns an Emitter for tests of a state machine. record gets each event, and owns it.
+// The first one has the index emitted.
+func NewEmitter(emitted uint64, record func(index uint64, event []byte)) *Emitter {
+	return &Emitter{count: emitted, record: record}
+}
+
+// Emit publishes a copy of an event. Every replica must emit the same events in the same order. It
+// fails only if the event has more than MaxEvent bytes. It neither allocates nor waits.
+func (e *Emitter) Emit(event []byte) error {
+	if len(event) > MaxEvent {
+		return errLongEvent
+	}
+	if e == nil || e.drops {
+		return nil
+	}
+	if e.record != nil {
+		e.record(e.count, append([]byte{}, event...))
+	}
+	if e.ring != nil {
+		e.ring.Append(e.count, e.instance, event)
+	}
+	e.count++
+	if e.awaited.Load() && e.awaited.Swap(false) {
+		e.wake()
+	}
+	return nil
+}
+
+// Emitted returns how many events the state machine has emitted since the cluster began. That is
+// the index of the next one.
+func (e *Emitter) Emitted() uint64 {
+	if e == nil {
+		return 0
+	}
+	return e.count
+}
+
+// withholdsEvents reports whether events are dropped at a level, since some replica may not count
+// them. Level 0 is that of a new cluster, whose first commands may precede its first upgrade.
+func withholdsEvents(l paxos.Level) bool { return l.Library != 0 && l.Library < wire.LevelEvents }
+
+// events is a replica's state for events. It implements call.Events.
+type events struct {
+	Emitter // belongs to the holder of applier.using
+
+	emitter *Emitter            // for the state machine; nil: it cannot emit
+	stored  EmittingDiskMachine // nil: the checkpoints have the count
+	isWrong atomic.Bool         // the state differs from that of others, and so may the events
+
+	kept     call.Events // for remote followers; nil: there is no ring
+	file     *cluster.File
+	learner  *paxos.Learner // belongs to the loop; nil before its first step
+	history  atomic.Uint64  // 0: it is not known yet
+	withheld atomic.Bool    // at the learner's level
+}
+
+// initEvents prepares for events. Call it before anything runs.
+func (a *applier) initEvents(f *cluster.File) {
+	e := &a.events
+	e.file, e.wake = f, a.share.wakeLoop
+	e.history.Store(delivery.HistoryOf(f, 0))
+	e.stored, _ = a.machine.(EmittingDiskMachine)
+	if _, onDisk := a.machine.(DiskMachine); !onDisk || e.stored != nil {
+		e.emitter = &e.Emitter
+	}
+}
+
+// openEvents opens the ring of events, after the database.
+func (r *Replica) openEvents(c *Config) (err error) {
+	e := &r.applier.events
+	switch {
+	case c.Events == EventRing{}:
+	case c.Events.Name == "":
+		return errors.New("Config.Events needs a Name")
+	case e.emitter == nil:
+		return fmt.Errorf("Config.Events is set, and %T is a DiskMachine without the method "+
+			"Emitted: see EmittingDiskMachine", c.Machine)
+	default:
+		ring := delivery.Config{Name: c.Events.Name, Dir: c.Events.Dir, Bytes: c.Events.Bytes}
+		if ring.Dir == "" && r.applier.local != nil {
+			ring.Dir = c.StateDir
+		}
+		warn := func(text string) { go r.watchdog.warn("%s", text) }
+		e.ring, err = delivery.PublishEvents(ring, c.File, warn)
+		e.kept = e
+	}
+	e.restored(0)
+	return err
+}
+
+// attendEvents follows the node's start. A ring that was left beside another state is replaced.
+func (r *Replica) attendEvents() error {
+	e := &r.applier.events
+	if e.ring == nil {
+		return nil
+	}
+	if !r.Resumed() {
+		r.applier.using.Lock()
+		defer r.applier.using.Unlock()
+		if err := e.ring.Renew(); err != nil {
+			e.ring = nil
+			return err
+		}
+		e.ring.Skip(e.count)
+	}
+	e.ring.Attend(func(f func()) error {
+		r.applier.using.Lock()
+		defer r.applier.using.Unlock()
+		return r.process.Loop().Inspect(f)
+	})
+	return nil
+}
+
+// KeepsEvents implements app.Publisher.
+func (f *feeder) KeepsEvents() bool { return f.to.events.kept != nil }
+
+// close releases the ring, once the loop and the applier have ended.
+func (e *events) close() error {
+	if e.ring == nil {
+		return nil
+	}
+	return e.ring.Close()
+}
+
+// noteLearner runs on the loop, after each step of the learner.
+func (e *events) noteLearner(l *paxos.Learner) {
+	e.learner = l
+	e.nameHistory()
+	if withheld := withholdsEvents(l.Level()); withheld != e.withheld.Load() {
+		e.withheld.Store(withheld)
+	}
+}
+
+// nameHistory publishes the history of a cluster in memory once the learner knows its run. It runs
+// on the loop, also before each delivery.
+func (e *events) nameHistory() {
+	if e.history.Load() != 0 || e.learner == nil || e.learner.Run() == 0 {
+		return
+	}
+	e.history.Store(delivery.HistoryOf(e.file, e.learner.Run()))
+	if e.ring != nil {
+		e.ring.Name(e.history.Load())
+	}
+}
+
+// beginEvents precedes the commands of an instance. If a new cluster has replicas that do not count
+// events, the others forget those of level 0.
+func (a *applier) beginEvents() {
+	e := &a.events
+	e.instance, e.drops = a.metadata.instance, withholdsEvents(a.metadata.level)
+	if e.drops && e.count > 0 && !a.mayBeAhead() {
+		e.count = 0
+		e.discard()
+	}
+}
+
+func (e *events) discard() {
+	if e.ring != nil {
+		e.ring.Discard()
+	}
+}
+
+// eventsMarker begins the number of events in a checkpoint. A checkpoint without events has the
+// callers or a part of a command there, and no part has the length in the last four bytes.
+const eventsMarker = "emitted:\xfe\xff\xff\xff"
+
+// freeze returns a function that writes the present number of events, unless that is 0.
+func (e *events) freeze() (write func(io.Writer) error) {
+	count := e.count
+	return func(w io.Writer) (err error) {
+		if count > 0 {
+			_, err = w.Write(binary.LittleEndian.AppendUint64([]byte(eventsMarker), count))
+		}
+		return err
+	}
+}
+
+// readEmitted reads what freeze has written, and returns the rest of the checkpoint.
+func readEmitted(r io.Reader) (count uint64, rest io.Reader, err error) {
+	var head [len(eventsMarker)]byte
+	if _, err = io.ReadFull(r, head[:]); err != nil {
+		return 0, nil, err
+	}
+	if string(head[:]) != eventsMarker {
+		return 0, io.MultiReader(bytes.NewReader(head[:]), r), nil
+	}
+	err = binary.Read(r, binary.LittleEndian, &count)
+	return count, r, err
+}
+
+// restored follows each change of the state that is no command. count is that of the checkpoint.
+func (e *events) restored(count uint64) {
+	e.count = count
+	if e.stored != nil {
+		e.count = e.stored.Emitted()
+	}
+	if e.isWrong.Swap(false) {
+		e.discard()
+	}
+	if e.ring != nil {
+		e.ring.Skip(e.count)
+	}
+}
+
+// position returns the position of the next event. The caller holds applier.using.
+func (e *events) position() (EventPosition, error) {
+	if e.withheld.Load() {
+		return EventPosition{}, errWithheld
+	}
+	return EventPosition{History: e.history.Load(), Index: e.count}, nil
+}
+
+// EventPosition returns the position of the first event that the state does not reflect yet. Call
+// it only inside the function of a Read or a Peek. It fails while the cluster's library level is
+// too low for events.
+func (r *Replica) EventPosition() (EventPosition, error) { return r.applier.events.position() }
+
+// A query of kindPositioned has a trailer after its result: history u64, index u64, and
+// positionMarker. The index is call.Newest if events are withheld. Older releases take the query
+// for a plain one.
+const (
+	kindPositioned  = 12
+	positionMarker  = "position"
+	positionTrailer = 16 + len(positionMarker)
+)
+
+// withPosition returns a copy of a query's result with that trailer.
+func (e *events) withPosition(result []byte) []byte {
+	at, err := e.position()
+	if err != nil {
+		at.Index = call.Newest
+	}
+	b := slices.Grow(slices.Clip(result), positionTrailer)
+	b = binary.LittleEndian.AppendUint64(b, at.History)
+	return append(binary.LittleEndian.AppendUint64(b, at.Index), positionMarker...)
+}
+
+func (e *events) Refusal() call.Supply {
+	if e.withheld.Load() {
+		return call.Withheld
+	}
+	return 0
+}
+
+func (e *events) History() uint64 { return e.history.Load() }
+
+func (e *events) Bounds() (oldest, next uint64) { return e.ring.Bounds() }
+
+func (e *events) Part(index uint64, offset, n int) (part []byte, length int, ok bool) {
+	return e.ring.Part(index, offset, n)
+}
+
+func (e *events) Await() {
+	if !e.awaited.Load() {
+		e.awaited.Store(true)
+	}
+}

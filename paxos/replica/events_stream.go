@@ -1,0 +1,51 @@
+package replica
+
+import "wirepaxos/paxos/internal/call"
+
+// streamEvents is a Stream's subscription.
+type streamEvents struct {
+	follower *call.Follower // nil: there is none
+	handle   func(Event, error)
+}
+
+// Follow is Client.Follow for a thread that polls. Cycle calls handle for each event from a
+// position on, once and in order. That takes no lock, and allocates only for the first event that
+// exceeds a packet. The event's data is valid until handle returns.
+//
+// An error is one of Subscription.Next, and ends the subscription but not the stream. handle may
+// call any method but Cycle and Drain. A stream has one subscription: Follow replaces the last one,
+// and with a nil handle only ends it.
+func (s *Stream) Follow(from EventPosition, handle func(Event, error)) {
+	if s.closed {
+		return
+	}
+	s.events.close()
+	if handle != nil {
+		s.events = streamEvents{s.client.caller.Follow(from.History, from.Index), handle}
+	}
+}
+
+func (e *streamEvents) close() {
+	if e.follower != nil {
+		e.follower.Close()
+	}
+	*e = streamEvents{}
+}
+
+func (e *streamEvents) isDue() bool { return e.follower != nil && e.follower.Ready() }
+
+// report calls handle for the events that have arrived, and returns how many they are.
+func (e *streamEvents) report() (events int) {
+	for e.isDue() {
+		event, ok, err := nextEvent(e.follower)
+		handle := e.handle
+		if err != nil {
+			e.close()
+		}
+		if ok || err != nil {
+			handle(event, err)
+			events++
+		}
+	}
+	return events
+}
