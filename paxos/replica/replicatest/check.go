@@ -3,8 +3,8 @@
 // A short test on replica.Local takes no checkpoint and reuses no memory, so it passes for state
 // machines that lose their data in service. Check does at once what a cluster does over weeks. It
 // first records what one state machine makes of some commands. Then it gives the same commands to
-// further ones, each under one condition of real service, and compares their results and states
-// with the record. It starts no cluster.
+// further ones, each under one condition of real service, and compares their results, events and
+// states with the record. It starts no cluster.
 package replicatest
 
 import (
@@ -43,6 +43,8 @@ type Config struct {
 //
 //   - Apply depends on a clock, on random numbers, on the order of a map, on a global variable, or
 //     on Command.Given or Command.More. A clock that is read in whole seconds may go unnoticed.
+//   - The events that Apply or Expire emits depend on one of those, or on state that no checkpoint
+//     has. A replica.DiskMachine does not store their number.
 //   - Apply keeps or modifies Command.Data, or Query changes the state.
 //   - Apply or Query panics, also on empty or truncated bytes.
 //   - Checkpoint fails, changes the state, does not freeze it, or hides an error of its writer.
@@ -98,10 +100,17 @@ func guard(fn func() error) (err error) {
 // script is the commands, and what the first state machine has made of them.
 type script struct {
 	Config
-	results []string
-	pending bool            // the commands leave a deadline
-	ticks   []time.Duration // see deadlines.go
-	stops   []stop          // the first is before all commands, and the last after them
+	results   []string
+	emissions []emission      // of each command and tick
+	pending   bool            // the commands leave a deadline
+	ticks     []time.Duration // see deadlines.go
+	stops     []stop          // the first is before all commands, and the last after them
+}
+
+// emission is the events of a command or a tick.
+type emission struct {
+	events []string
+	total  uint64 // with all earlier ones
 }
 
 // stop is a position at which states are compared and checkpoints taken.
@@ -123,6 +132,7 @@ func (s *script) record() error {
 	for i := range legs + 1 {
 		for r.position < i*len(s.Commands)/legs {
 			s.results = append(s.results, r.apply([]byte(s.Commands[r.position]), false))
+			_ = r.compareEvents() // it records them
 		}
 		state, err := r.read()
 		if err != nil {

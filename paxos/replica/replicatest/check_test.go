@@ -20,6 +20,8 @@ type table struct {
 	slip   string
 	Rows   map[string][]byte
 	Writes int // no query shows it
+
+	unsaved int
 }
 
 func (m *table) Apply(c replica.Command) []byte {
@@ -42,6 +44,13 @@ func (m *table) Apply(c replica.Command) []byte {
 		for other := range m.Rows {
 			row = append(row, other...)
 		}
+	case "emits":
+		_ = c.Emit(fmt.Append(nil, c.Emitted(), m.Writes))
+	case "emits the time":
+		_ = c.Emit(fmt.Append(nil, time.Now().UnixNano()))
+	case "emits unsaved state":
+		m.unsaved++
+		_ = c.Emit(fmt.Append(nil, m.unsaved))
 	case "more":
 		row = fmt.Append(row, c.More)
 	case "shallow copy":
@@ -131,6 +140,9 @@ func TestEachMistakeIsNamed(t *testing.T) {
 		"clock":               "depends on more than",
 		"map order":           "depends on more than",
 		"more":                "Command.More",
+		"emits":               passes,
+		"emits the time":      "the list of the latest events",
+		"emits unsaved state": "whole state\nrestored at position 1: after 2 of the commands the list",
 		"query writes":        "reading the state changes it",
 		"trusts commands":     "any bytes\non \"\": panic",
 		"trusts queries":      "any bytes\non \"\": panic",
@@ -190,9 +202,25 @@ func (m *database) Sync() (uint64, error) { return uint64(m.Writes), nil }
 func (m *database) Err() error            { return nil }
 
 func TestDatabase(t *testing.T) {
-	for slip, want := range map[string]string{"none": passes, "omits a field": "Sync returns 0"} {
+	for slip, want := range map[string]string{"none": passes, "omits a field": "Sync returns 0",
+		"emits": "must be a replica.EmittingDiskMachine"} {
 		expect(t, slip, Config{Commands: []string{"a=one"}, Queries: []string{"a"},
 			New: func() replica.Machine { return &database{table: newTable(slip)} }}, want)
+	}
+}
+
+// countingDatabase claims one event for each write.
+type countingDatabase struct{ database }
+
+func (m *countingDatabase) Emitted() uint64 { return uint64(m.Writes) }
+
+func TestDatabaseCountsEvents(t *testing.T) {
+	for slip, want := range map[string]string{"emits": passes, "none": "there were 0 events"} {
+		create := func() replica.Machine {
+			return &countingDatabase{database{table: newTable(slip)}}
+		}
+		expect(t, slip, Config{Commands: []string{"a=one"}, Queries: []string{"a"}, New: create},
+			want)
 	}
 }
 

@@ -28,7 +28,10 @@ func (r *run) freeze() func() ([]byte, error) {
 
 // resume restores the checkpoint of the first stop, and then visits all of them.
 func (r *run) resume(checkpoint io.Reader, stops ...stop) error {
-	r.position = stops[0].position
+	r.position, r.emitted = stops[0].position, 0
+	if r.position > 0 {
+		r.emitted = r.emissions[r.position-1].total
+	}
 	err := r.machine.Restore(checkpoint)
 	if err == nil {
 		err = r.visit(stops...)

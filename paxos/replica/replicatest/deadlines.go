@@ -29,7 +29,7 @@ func (r *run) deadline() (at time.Duration, ok bool) {
 
 // expire calls Expire if the deadline has passed, as a replica does.
 func (r *run) expire(now time.Duration) {
-	tick := replica.Tick{Time: now, Level: r.Level}
+	tick := replica.Tick{Time: now, Level: r.Level, Emitter: r.emitter()}
 	if at, ok := r.deadline(); ok && tick.Passed(at) {
 		r.machine.(replica.DeadlineMachine).Expire(tick)
 	}
@@ -54,6 +54,7 @@ func (s *script) recordTicks() error {
 			s.ticks = append(s.ticks, now)
 			r.expire(now)
 			r.position++
+			_ = r.compareEvents() // it records them
 			at, ok = r.deadline()
 		}
 		if n == 1 || n == maxDeadlines || !ok {

@@ -2,7 +2,9 @@ package replicatest
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"wirepaxos/paxos/replica"
@@ -15,6 +17,9 @@ type run struct {
 	position int  // of the next command
 	reuses   bool // a command's memory is overwritten after Apply
 	hints    bool // commands have Given and More
+
+	emitted uint64   // events so far
+	events  []string // of the last command or tick
 }
 
 // reading is one look at the state.
@@ -22,11 +27,49 @@ type reading struct{ name, value string }
 
 func (s *script) start() *run { return &run{script: s, machine: s.New()} }
 
+// emitter returns the Emitter for a call of Apply or Expire.
+func (r *run) emitter() *replica.Emitter {
+	return replica.NewEmitter(r.emitted, func(_ uint64, event []byte) {
+		r.emitted++
+		r.events = append(r.events, string(event))
+	})
+}
+
+// compareEvents compares the events of the last command or tick with the record. The first state
+// machine to get there adds them to it.
+func (r *run) compareEvents() error {
+	got := r.events
+	r.events = nil
+	if r.position > len(r.emissions) {
+		r.emissions = append(r.emissions, emission{got, r.emitted})
+	}
+	want := r.emissions[r.position-1].events
+	if !slices.Equal(got, want) {
+		return difference(r.when()+" the list of the latest events", fmt.Sprintf("%q", got),
+			fmt.Sprintf("%q", want))
+	}
+	return nil
+}
+
+// checkEmitted checks the number of events that a database has stored.
+func (r *run) checkEmitted() error {
+	m, stores := r.machine.(replica.EmittingDiskMachine)
+	switch {
+	case !stores && r.emitted > 0:
+		return errors.New("a DiskMachine that emits events must be a replica.EmittingDiskMachine")
+	case stores && m.Emitted() != r.emitted:
+		return fmt.Errorf("%s Emitted returns %d, and there were %d events", r.when(), m.Emitted(),
+			r.emitted)
+	}
+	return nil
+}
+
 func (r *run) apply(data []byte, more bool) string {
 	c := replica.Command{Data: data, Position: uint64(r.position), Level: r.Level,
 		Time: time.Duration(r.position+1) * r.Step, Given: r.hints, More: r.hints && more}
 	r.position++
 	r.expire(c.Time)
+	c.Emitter = r.emitter()
 	return string(r.machine.Apply(c))
 }
 
@@ -36,6 +79,9 @@ func (r *run) advance(position int) error {
 		if i >= len(r.Commands) {
 			r.expire(r.ticks[i-len(r.Commands)])
 			r.position++
+			if err := r.compareEvents(); err != nil {
+				return err
+			}
 			continue
 		}
 		command := r.Commands[i]
@@ -43,6 +89,9 @@ func (r *run) advance(position int) error {
 		if got := r.apply(data, i+1 < min(position, len(r.Commands))); got != r.results[i] {
 			return difference(fmt.Sprintf("the result of Commands[%d], %.60q,", i, command), got,
 				r.results[i])
+		}
+		if err := r.compareEvents(); err != nil {
+			return err
 		}
 		if !r.reuses {
 			continue
@@ -91,6 +140,9 @@ func (r *run) read() (state []reading, err error) {
 		applied := min(r.position, len(r.Commands))
 		if position, err := m.Sync(); err != nil || position != uint64(applied) {
 			return nil, fmt.Errorf("at position %d Sync returns %d, %v", applied, position, err)
+		}
+		if err := r.checkEmitted(); err != nil {
+			return nil, err
 		}
 	}
 	for _, query := range r.Queries {
