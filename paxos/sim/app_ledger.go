@@ -52,6 +52,7 @@ func newLedger(v *server, c *node.Config) *ledger {
 	if v.w.profile.callers {
 		c.Client.MaxValue = callerValue
 		r.Reader.(app.CallServer).ServeCalls(paxos.NodeID(c.Nodes[0]), callerValue)
+		l.keepEvents()
 	}
 	if v.w.profile.overload {
 		c.Client.Outstanding = overloadOutstanding
@@ -68,6 +69,9 @@ func (l *ledger) Apply(c replica.Command) []byte {
 	l.hashes = append(l.hashes, splitmix.Next(&hash))
 	if l.v.w.profile.callers {
 		l.v.h.checkWrite(l.v, binary.LittleEndian.Uint64(c.Data), l.hashes)
+	}
+	if l.v.w.profile.callers && !l.v.w.profile.overload {
+		emitEvents(c, l.hashes[len(l.hashes)-1])
 	}
 	if l.costNs != 0 {
 		l.spend(c.Data)

@@ -57,6 +57,7 @@ const (
 	remoteWrites     = "remote commands"
 	remoteQueries    = "remote queries"
 	staleQueries     = "stale remote queries"
+	followedEvents   = "followed events"
 	statesRepaired   = "replicas that differed from a majority"
 	statesDisputed   = "replicas that differed without a majority"
 	replicaParts     = "commands of replicas in parts"

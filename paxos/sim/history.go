@@ -52,8 +52,10 @@ type history struct {
 	shown  int            // the most writes that one of them has seen
 	places map[uint64]int // of the writes, from 1
 	hashes []uint64       // by the number of writes
-	runs   map[uint64]int // of the queries, by id
-	calm   bool           // the random faults have ended
+
+	emitted [][]byte       // the events of those writes
+	runs    map[uint64]int // of the queries, by id
+	calm    bool           // the random faults have ended
 }
 
 // historyMachines is enough to replace five founders and grow to the limit.

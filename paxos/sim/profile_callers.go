@@ -33,6 +33,7 @@ type caller struct {
 	*machine
 	h        *history
 	caller   *call.Caller
+	follower *call.Follower // may be nil
 	socket   *addressedPort
 	open     int      // calls that have not ended
 	resting  bool     // it begins none by itself
@@ -69,6 +70,7 @@ func (h *history) playCallers() {
 	h.found(pick(&h.random, 3, 3, 5))
 	for _, c := range callers {
 		c.dial()
+		c.follower = c.caller.Follow(0, 0)
 	}
 	h.disturb(callers)
 	for rounds := h.random.between(2, 3); rounds > 0 && !h.w.over(); rounds-- {
@@ -82,6 +84,7 @@ func (h *history) playCallers() {
 	}
 	h.awaitCallers(callers, historyBoundNs)
 	h.endFaults(callers)
+	h.awaitFollowers(callers, historyBoundNs)
 	h.stallQueries(callers)
 	h.cutOffReader(callers)
 }
@@ -144,6 +147,7 @@ func (c *caller) poll() {
 		c.check(k)
 	}
 	c.caller.Ended = c.caller.Ended[:0]
+	c.takeEvents()
 	if c.open < 4 && !c.resting && c.random.percent(5) {
 		c.begin()
 	}

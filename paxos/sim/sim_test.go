@@ -155,7 +155,7 @@ func TestLongFaultsHappen(t *testing.T) {
 		"overload": {overloads, bursts, longCommands, slowReplicas, crowds},
 		"callers": {"frames dropped", "pauses", "pauses of callers", "partitions",
 			"slow queries", "slow links of callers", "reordering for callers", "cut-off replicas",
-			"restarts of one", "changes of members"},
+			"restarts of one", "changes of members", "gaps of followers"},
 		"rot": {flippedBit, unreadableBlock, lostWrite, misplacedWrite, lostWrite + inCheckpoints,
 			unreadableBlock + inCheckpoints, holesEverywhere, loneCopies, rangesJoined,
 			cutInRotation, cutInCheckpoint, cutInRemoval, allCheckpointsHit},
