@@ -134,6 +134,9 @@
 // Client.QueryStale leaves out the read index. A query has at most MaxQuery bytes. It waits while
 // its replica holds 64 MiB of results that are being fetched. (paxos/PROTOCOL.md, "Calls")
 //
+// Commands that a Client has in flight together have no order. DialStream returns a Stream, whose
+// commands are applied in the order of its offers. One thread polls it, and may be pinned.
+//
 // # Events
 //
 // A result reaches only its submitter. Apply and Expire can also publish events, by Command.Emit

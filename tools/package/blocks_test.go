@@ -87,6 +87,7 @@ const (
 var exceptions = []exception{
 	{"README.md", "make demo", "it runs these tests"},
 	{"README.md", "f, err := cluster.FromPeers", "it is an excerpt of the library's guide"},
+	{"README.md", "s, err := replica.DialStream", "it is an excerpt of the fast path's guide"},
 	{"getting-started.md", "make build", notYet},
 	{"getting-started.md", "redis-cli -p 7001", notYet},
 	{"library.md", "if command.Level >= 1", "it is an excerpt of no program"},
@@ -141,7 +142,8 @@ func followedHeadings(t *testing.T) map[string]bool {
 
 // Every block of a guide is run by a test, or is listed as an exception.
 func TestGuidesHaveNoUnknownBlocks(t *testing.T) {
-	followLibrary(t, 7471) // it fails on a block that it cannot run
+	followLibrary(t, libraryPage, 7471) // it fails on a block that it cannot run
+	followLibrary(t, fastPathPage, 7471)
 	followed := followedHeadings(t)
 	var all []block
 	for _, page := range guides {

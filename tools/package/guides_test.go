@@ -14,17 +14,22 @@ import (
 // The library's guide and the store's page lead to replicas over AF_XDP, on pinned loops.
 func TestLongGuidesOverAFXDP(t *testing.T) {
 	tier.Long(t)
-	files := followLibrary(t, 7471).files
-	service := manualLines(t, libraryPage, "## AF_XDP and a pinned core", 4)
+	files := followLibrary(t, fastPathPage, 7471).files
+	service := manualLines(t, fastPathPage, "## AF_XDP and pinned cores", 4)
 	store := manualLines(t, "../../docs/store.md", "## Over AF_XDP", 2)
 	m := newMachines(t, "xdp", 4, netlab.HostSpec{})
 	t.Parallel()
-	m.sh(1, writeFile("main.go", files["main.go"])+writeFile("machine.go", files["machine.go"])+
-		"wirepaxos key new cluster.key\n"+
+	m.sh(1, "wirepaxos key new cluster.key\n"+
 		"umask 077; wirepaxos key caller cluster.key > caller.key")
 	home := m.path(1, "home")
-	run(t, "go", "build", "-C", "../..", "-o", home+"/counters", home+"/main.go",
-		home+"/machine.go")
+	build := []string{"build", "-C", "../..", "-o", home + "/exchange"}
+	for name, text := range files {
+		if strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") {
+			m.sh(1, writeFile(name, text))
+			build = append(build, home+"/"+name)
+		}
+	}
+	run(t, "go", build...)
 	for id := 2; id <= 4; id++ {
 		run(t, "cp", "-a", home, m.path(id, ""))
 	}
@@ -45,8 +50,9 @@ func TestLongGuidesOverAFXDP(t *testing.T) {
 	}
 	start(service[0], service[1])
 	m.insist(service[2])
-	m.shows(4, service[0]+"\n"+service[3], `^\d+\n$`)
-	checkAndEnd("counters", "state.sock")
+	gateway := strings.Replace(service[3], "core 2", "core 1", 1)
+	m.shows(4, service[0]+"\n"+gateway, `^[1-9]\d*\n$`)
+	checkAndEnd("exchange", "state.sock")
 
 	start("export PAXOSKV_CONTROL=kv.sock", store[0])
 	m.insist(store[1] + " kv.sock")

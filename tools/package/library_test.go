@@ -9,24 +9,27 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-const libraryPage = "../../docs/library.md"
+const (
+	libraryPage  = "../../docs/library.md"
+	fastPathPage = "../../docs/fast-path.md"
+)
 
-// A libraryGuide is the result of following the library's guide, block by block.
+// A libraryGuide is the result of following a guide of the library, block by block.
 type libraryGuide struct {
 	script string            // for bash -e
 	files  map[string]string // after the page's last change in an editor
 }
 
-// followLibrary turns every block of the library's guide into shell code, in the page's order. The
-// code uses nine ports from port on.
-func followLibrary(t *testing.T, port int) *libraryGuide {
+// followLibrary turns every block of a guide of the library into shell code, in the page's order.
+// The code uses nine ports from port on.
+func followLibrary(t *testing.T, page string, port int) *libraryGuide {
 	t.Helper()
 	g := &libraryGuide{files: map[string]string{}}
 	write := func(name, text string) {
 		g.files[name] = text
 		g.script += writeFile(name, text)
 	}
-	for _, b := range readBlocks(t, libraryPage) {
+	for _, b := range readBlocks(t, page) {
 		switch {
 		case b.isException():
 		case b.file != "":
@@ -34,7 +37,7 @@ func followLibrary(t *testing.T, port int) *libraryGuide {
 			if strings.HasSuffix(b.file, "_test.go") && g.files["main.go"] != "" {
 				g.script += "go test\n"
 			}
-		case b.isIndented && b.heading == "AF_XDP and a pinned core":
+		case b.isIndented && b.heading == "AF_XDP and pinned cores":
 			// TestLongGuidesOverAFXDP runs these lines on four machines.
 		case b.isIndented:
 			g.script += checkedCommands(b.text, port)
@@ -108,7 +111,7 @@ func replaceOnce(t *testing.T, text, before, after string) string {
 	return strings.Replace(text, before, after, 1)
 }
 
-// guideScript returns shell code that installs the programs and follows the library's guide.
+// guideScript returns shell code that installs the programs and follows the library's guides.
 func guideScript(t *testing.T) string {
 	install := manualLines(t, "../../docs/getting-started.md", "## Without a checkout", 5)
 	first, err := cluster.FreePorts(9)
@@ -116,6 +119,7 @@ func guideScript(t *testing.T) string {
 	port := int(first)
 	script := "set -x; trap 'kill -9 $(jobs -p) || true' EXIT\n" +
 		checkedCommands(strings.Join(install, "\n"), port) + "\ncd ..\npaxoskv --version\n" +
-		followLibrary(t, port).script
+		"top=$PWD\n" + followLibrary(t, libraryPage, port).script +
+		"cd $top\n" + followLibrary(t, fastPathPage, port).script
 	return strings.ReplaceAll(script, "HOST/PATH", "git.invalid/wirepaxos")
 }
