@@ -60,6 +60,7 @@ func followLibrary(t *testing.T, page string, port int) *libraryGuide {
 var (
 	printed    = regexp.MustCompile(`(?m)^(.*?) +# prints (.*)$`)
 	addsMember = regexp.MustCompile(`(?m)^(.* members add .*)\nexport PEERS=(.*)$`)
+	bootstraps = regexp.MustCompile(`(?m)^wirepaxos admin bootstrap (\S+)$`)
 	readsPages = regexp.MustCompile(`(?m)^wirepaxos top .*$`)
 )
 
@@ -68,13 +69,12 @@ func checkedCommands(text string, port int) string {
 	text = printed.ReplaceAllString(text, `test "$$($1)" = $2`)
 	text = addsMember.ReplaceAllString(text, "export PEERS=$2\n"+`[[ $$($1) = *$$PEERS* ]]`)
 	text = readsPages.ReplaceAllString(text, `[[ $$($0) = *" learner "* ]]`)
+	// A busy machine may start the replica late.
+	text = bootstraps.ReplaceAllString(text, "until [ -S $1 ]; do sleep 1; done; $0")
 	words := []string{
 		// A replica that has ended fails the wait for the cluster, and so does each half of a line.
 		" serve &", ` serve & replicas+=" $!";`,
 		"do sleep 1", "do for r in $replicas; do kill -0 $r; done; sleep 1",
-		"wirepaxos admin bootstrap node1.sock", // a busy machine may start the replica late
-		"until [ -S node1.sock ]; do kill -0 $replicas; sleep 1; done; " +
-			"wirepaxos admin bootstrap node1.sock",
 		" && wait", "; wait; replicas=",
 		" && ", "; ",
 		"9465", fmt.Sprint(port + 5),
