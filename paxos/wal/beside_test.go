@@ -234,3 +234,19 @@ func TestVotesPassADiscard(t *testing.T) {
 	}
 	x.wantVotes()
 }
+
+// A log under a light load makes about one such step for each value.
+func TestStepOfZerosAllocatesNothing(t *testing.T) {
+	x := nodeDir{t, t.TempDir()}
+	files, err := OpenDir(x.dir, "n", 8*fillStep)
+	x.must(err)
+	defer files.Close()
+	files.skipZeros = false
+	allocations := testing.AllocsPerRun(5, func() {
+		_, err := files.fill(1, fillStep)
+		x.must(err)
+	})
+	if allocations > 0 {
+		t.Errorf("a step costs %v allocations", allocations)
+	}
+}

@@ -33,8 +33,9 @@ type Files struct {
 
 	filling, filled int // the segment that is being created, or 0, and how many zeros it has
 	zeros           []byte
-	allocated       bool // it has its space, also where it has no zeros yet
-	skipZeros       bool // new segments are only allocated
+	unfilled        *os.File // that segment; it stays open, so that a step allocates nothing
+	allocated       bool     // it has its space, also where it has no zeros yet
+	skipZeros       bool     // new segments are only allocated
 
 	naming sync.Mutex // held while a segment's name or size may not be that of its open file
 	end    *os.File   // the end record, once it was read or written
@@ -227,8 +228,10 @@ func (f *Files) temporary() string { return f.Path(f.filling) + ".new" }
 // abandon removes the segment that is being filled, if there is one.
 func (f *Files) abandon() {
 	if f.filling != 0 {
+		_ = f.unfilled.Close() // it may be nil, and a whole one was synced
 		_ = os.Remove(f.temporary())
 	}
+	f.unfilled = nil
 	f.filling = 0
 	f.filled = 0
 	f.zeros = nil
@@ -238,26 +241,23 @@ func (f *Files) abandon() {
 // and synced. Blocks that were written once can later be overwritten without a metadata update. A
 // step of 0 leaves out the remaining zeros, if the file system has allocated their space.
 func (f *Files) fill(segment, zeros int) (whole bool, err error) {
-	flags := os.O_WRONLY
-	if f.filling != segment {
-		f.abandon()
-		f.filling, f.zeros = segment, alignedBytes(min(paced.Step, f.size))
-		flags |= os.O_CREATE | os.O_TRUNC
-	}
-	if f.filled == f.size {
-		return true, nil
-	}
 	defer func() {
 		if err != nil {
 			f.abandon()
 		}
 	}()
-	file, err := openDirect(f.temporary(), flags)
-	if err != nil {
-		return false, fault("create", f.temporary(), err)
+	if f.filling != segment {
+		f.abandon()
+		f.filling, f.zeros = segment, alignedBytes(min(paced.Step, f.size))
+		f.unfilled, err = openDirect(f.temporary(), os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
+		if err != nil {
+			return false, fault("create", f.temporary(), err)
+		}
 	}
-	defer file.Close()
-	from := f.filled
+	if f.filled == f.size {
+		return true, nil
+	}
+	file, from := f.unfilled, f.filled
 	if from == 0 { // if the disk is full, this says so at once
 		err = eintr.Fallocate(int(file.Fd()), int64(f.size))
 		f.allocated = err == nil
@@ -272,7 +272,7 @@ func (f *Files) fill(segment, zeros int) (whole bool, err error) {
 	if err == nil && (whole || f.filled/paced.Step > from/paced.Step) {
 		err = file.Sync()
 	}
-	return whole, fault("write", f.temporary(), err)
+	return whole, fault("write", file.Name(), err)
 }
 
 // Write implements Store. It is safe for concurrent use.

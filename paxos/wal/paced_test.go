@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"os"
 	"testing"
 
 	"wirepaxos/paxos"
@@ -33,7 +32,7 @@ func TestVotesPassANewSegment(t *testing.T) {
 		}
 		op, _ := l.Next(now)
 		if ops == "sv" {
-			must(os.Remove(files.temporary()))
+			must(files.unfilled.Close())
 		}
 		err := op.Do(files)
 		l.Done(now, err)
