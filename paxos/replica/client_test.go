@@ -23,12 +23,12 @@ import (
 	"wirepaxos/paxos/seal"
 )
 
-func writeKeys(t *testing.T, path string, keys ...seal.Key) string {
+func writeKeys(t testing.TB, path string, keys ...seal.Key) string {
 	must(t, os.WriteFile(path, []byte(seal.Keys(keys).String()), 0o600))
 	return path
 }
 
-func newKeyFile(t *testing.T) string {
+func newKeyFile(t testing.TB) string {
 	return writeKeys(t, filepath.Join(t.TempDir(), "key"), seal.NewKey())
 }
 

@@ -61,13 +61,13 @@ func (j *journal) Restore(r io.Reader) error {
 	return errors.Join(d.Decode(&j.lines), d.Decode(&j.times), d.Decode(&j.levels))
 }
 
-func within(t *testing.T, limit time.Duration) context.Context {
+func within(t testing.TB, limit time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -103,7 +103,7 @@ func localWith(t *testing.T, n int, change func(*Config)) (all []*Replica, machi
 }
 
 // linesOf returns what a replica has applied, all that was answered before included.
-func linesOf(t *testing.T, r *Replica, m *journal) (lines []string) {
+func linesOf(t testing.TB, r *Replica, m *journal) (lines []string) {
 	t.Helper()
 	if err := r.Read(within(t, 5*time.Minute),
 		func() { lines = slices.Clone(m.lines) }); err != nil {
@@ -246,7 +246,7 @@ func TestNoQuorum(t *testing.T) {
 
 // durable describes three replicas with disks that meet over UDP on loopback.
 type durable struct {
-	t        *testing.T
+	t        testing.TB
 	file     *cluster.File
 	dirs     []string
 	levels   [3]uint32
@@ -256,7 +256,7 @@ type durable struct {
 	machines []*journal
 }
 
-func newDurable(t *testing.T) *durable {
+func newDurable(t testing.TB) *durable {
 	d := &durable{t: t, file: cluster.New(), replicas: make([]*Replica, 3),
 		machines: make([]*journal, 3)}
 	d.file.Transport, d.file.Storage = cluster.TransportUDP, cluster.StorageWAL

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -460,4 +461,37 @@ func streamUnderFaults(t *testing.T, commands uint64) {
 		t.Error("no command was declined")
 	}
 	t.Logf("%d commands took %d packets", commands, s.port.Counters().TxFrames)
+}
+
+// BenchmarkLoneCommand sends one command at a time through a stream, to three replicas with logs on
+// disk. It reports what the stream and all replicas allocate for the median command, since their
+// periodic checks of files allocate too.
+func BenchmarkLoneCommand(b *testing.B) {
+	d := newDurable(b)
+	d.keyFile = newKeyFile(b)
+	for i := range d.replicas {
+		must(b, d.openWith(i, &successor{slow: new(atomic.Bool)}))
+	}
+	s, err := DialStream(b.Context(), ClientConfig{File: d.file, KeyFile: d.keyFile}, nil)
+	must(b, err)
+	defer s.Close()
+	command := make([]byte, 64)
+	submit := func() {
+		_, err := s.Offer(0, command)
+		must(b, err)
+		must(b, s.Drain(b.Context()))
+	}
+	for range 200 {
+		submit()
+	}
+	var allocations []uint64
+	var before, after runtime.MemStats
+	for b.Loop() {
+		runtime.ReadMemStats(&before)
+		submit()
+		runtime.ReadMemStats(&after)
+		allocations = append(allocations, after.Mallocs-before.Mallocs)
+	}
+	slices.Sort(allocations)
+	b.ReportMetric(float64(allocations[len(allocations)/2]), "allocs/op")
 }
