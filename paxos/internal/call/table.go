@@ -17,8 +17,11 @@ const (
 
 	maxResult = MaxResults - resultHeader
 
-	resultHeader = 13       // sequence, status and length
-	keptCapacity = 16 << 10 // a caller keeps so much unused memory for its next results
+	resultHeader = 13 // sequence, status and length
+
+	// A caller keeps so much unused memory for its next results. That of a stream holds full
+	// windows of short ones, so the replicas allocate nothing for them.
+	keptCapacity, keptStreamCapacity = 16 << 10, 1 << 20
 )
 
 // Table says which calls were applied, and has their results. The zero value is empty.
@@ -95,9 +98,13 @@ func (t *Table) acknowledge(e *entry, oldest uint64) {
 	for e.dead < len(e.results) && le.Uint64(e.results[e.dead:]) < e.base {
 		e.dead += resultSize(e.results[e.dead:])
 	}
+	kept := keptCapacity
+	if t.head.Round != 0 {
+		kept = keptStreamCapacity
+	}
 	switch live := e.results[e.dead:]; {
 	case e.dead <= len(live):
-	case cap(e.results) > max(keptCapacity, 4*len(live)):
+	case cap(e.results) > max(kept, 4*len(live)):
 		t.setResults(e, append([]byte(nil), live...))
 	default:
 		t.setResults(e, e.results[:copy(e.results, live)])

@@ -124,3 +124,28 @@ func FuzzRestore(f *testing.F) {
 		}
 	})
 }
+
+// A stream's window fills and empties again and again. Its results reuse their memory.
+func TestResultsOfAStreamAllocateNothing(t *testing.T) {
+	var table Table
+	head, result := Head{Round: 1}, make([]byte, 256)
+	record := Record{1, 0, 0, 0, 'a'}
+	apply := func([]byte) (Status, []byte) { return Result, result }
+	window := func() {
+		table.Begin(head, 0)
+		for offset := range uint16(Span) {
+			le.PutUint16(record[2:], offset)
+			table.Apply(record, apply)
+		}
+		head.Oldest += Span
+	}
+	if allocations := testing.AllocsPerRun(10, window); allocations > 0 {
+		t.Errorf("a window costs %v allocations", allocations)
+	}
+	result = make([]byte, 4096)
+	window()
+	table.Begin(head, 0)
+	if table.bytes > 0 {
+		t.Errorf("%d bytes are kept after long results", table.bytes)
+	}
+}
