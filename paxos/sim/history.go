@@ -56,6 +56,8 @@ type history struct {
 	emitted [][]byte       // the events of those writes
 	runs    map[uint64]int // of the queries, by id
 	calm    bool           // the random faults have ended
+
+	follows map[uint64]uint64 // by id, the write before each write of a stream
 }
 
 // historyMachines is enough to replace five founders and grow to the limit.

@@ -82,6 +82,7 @@ type Profile struct {
 	history      bool     // servers found the cluster themselves: see history.go
 	callers      bool     // a history with remote clients: see profile_callers.go
 	overload     bool     // such a history whose commands take time: see profile_overload.go
+	streams      bool     // such a history whose callers keep order: see profile_streams.go
 	ordinary     bool     // a history of small steps that overlap: see ordinary.go
 	resumes      bool     // a history of snapshots of memory: see profile_resumed.go
 	duplicates   bool     // such a history that always has second processes of its members
@@ -216,6 +217,9 @@ var Profiles = []*Profile{
 	{Name: "overload", Help: "clients with deadlines submit more than the state machines can apply",
 		skewed: true, history: true, callers: true, overload: true,
 		lossPPM: 10_000, duplicatePPM: 10_000},
+	{Name: "streams", Help: "remote clients keep their commands in order through all of that",
+		skewed: true, history: true, callers: true, overload: true, streams: true,
+		lossPPM: 30_000, duplicatePPM: 10_000},
 	{Name: "ordinary",
 		Help:   "restarts, backups, moves, bad disks and links, and changes of members overlap",
 		skewed: true, history: true, ordinary: true, lossPPM: 10_000, duplicatePPM: 10_000},

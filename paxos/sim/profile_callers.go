@@ -39,6 +39,8 @@ type caller struct {
 	resting  bool     // it begins none by itself
 	seen     uint64   // the most writes that a result has shown to it
 	servedAt [3]int64 // by kind: when the last call began that was answered
+
+	lastCommand uint64 // its id, in a stream
 }
 
 // promise is the owner of a call.
@@ -111,6 +113,9 @@ func (c *caller) dial() {
 	f := c.w.plan.file
 	c.caller = call.NewCaller(call.Config{Group: paxos.Group(f.Group), ID: c.random.next(),
 		Retry: int64(f.Timing.ClientRetry), MTU: f.MTU, Send: c.send})
+	if c.w.profile.streams {
+		c.caller.KeepOrder()
+	}
 	keys, err := c.h.keys.ForCallers()
 	if err == nil {
 		err = c.caller.SetKeys(keys)
@@ -158,6 +163,10 @@ func (c *caller) poll() {
 func (c *caller) begin() {
 	p := &promise{begun: c.w.now, mustSee: uint64(c.h.mustSee())}
 	k := &call.Call{Kind: pick(&c.random, call.Command, call.Query, call.StaleQuery), Owner: p}
+	if k.Kind == call.Command && c.w.profile.streams {
+		c.beginCommands(c.random.between(1, maxStreamBurst))
+		return
+	}
 	k.Data = c.request(k.Kind)
 	switch k.Kind {
 	case call.Command:
@@ -248,6 +257,7 @@ func (h *history) checkWrite(v *server, id uint64, hashes []uint64) {
 	n := len(hashes)
 	if n == len(h.hashes) && h.places[id] == 0 {
 		h.places[id], h.hashes = n, append(h.hashes, hashes[n-1])
+		h.checkOrder(v, id)
 	}
 	if h.places[id] != n || h.hashes[n] != hashes[n-1] {
 		h.w.suite.Fail("linearizable", "%v applies write %d as write %d", v, h.places[id], n)

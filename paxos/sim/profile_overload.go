@@ -57,6 +57,8 @@ type overload struct {
 	costNs  int64 // of a command
 	callers []*caller
 
+	everybody []*caller // also those that have not dialed
+
 	answered   int64    // in time, since the last call of offer
 	notApplied []uint64 // the ids of the commands that were reported so
 }
@@ -65,11 +67,12 @@ type overload struct {
 // or ErrNotApplied.
 type submitter func(request []byte) (outcome func() error)
 
-// playOverload is the whole run.
-func (h *history) playOverload() {
+// beginOverload starts a cluster whose commands take time, and lets the first callers dial. It
+// returns nil if the run is over.
+func (h *history) beginOverload(callers int) *overload {
 	o := &overload{history: h, costNs: pick(&h.random, 2*ms, 5*ms, 20*ms)}
-	all := h.addCallers(equalClients)
-	o.callers = all[:callerMachines]
+	o.everybody = h.addCallers(callers)
+	o.callers = o.everybody[:callerMachines]
 	h.calm = true
 	// A checkpoint of a Passive applies its whole backlog at once, and would hide it.
 	h.w.plan.settings = append(h.w.plan.settings, "storage=memory")
@@ -81,15 +84,24 @@ func (h *history) playOverload() {
 	h.awaitCallers(o.callers, historyBoundNs)
 	h.rest(o.callers, historyBoundNs)
 	if h.w.over() {
-		return
+		return nil
 	}
 	h.w.quiet = true
 	for _, v := range h.members {
 		v.app.costNs = o.costNs
 		v.app.applyInTime()
 	}
+	return o
+}
+
+// playOverload is the whole run.
+func (h *history) playOverload() {
+	o := h.beginOverload(equalClients)
+	if o == nil {
+		return
+	}
 	o.overload()
-	crowd := func() { o.crowd(all) }
+	crowd := func() { o.crowd(o.everybody) }
 	pick(&h.random, o.burst, o.longCommand, o.slowReplica, o.slowReplica, crowd)()
 	for _, id := range o.notApplied {
 		if h.places[id] != 0 {

@@ -68,6 +68,9 @@ func (t Tally) Counts() []Count {
 
 func play(cfg *Config) (w *world) {
 	switch {
+	case cfg.Profile.streams:
+		w = emptyWorld(cfg)
+		newHistory(w, cfg.Seed, historyMachines).playStreams()
 	case cfg.Profile.overload:
 		w = emptyWorld(cfg)
 		newHistory(w, cfg.Seed, historyMachines).playOverload()
