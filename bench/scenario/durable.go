@@ -40,6 +40,7 @@ the log. A second table holds what was measured against the aims.
 					points = append(points, &point{name: name + "memory",
 						series: titles[t] + ", storage memory", trial: c})
 					c.Storage, c.disk = cluster.StorageWAL, o.disk()
+					c.probeDisk = true
 					points = append(points, &point{name: name + "wal",
 						series: titles[t] + ", storage wal", trial: c})
 				}

@@ -18,7 +18,7 @@ import (
 func TestTryOnDisk(t *testing.T) {
 	o := &Options{Idle: "block", Duration: 100 * time.Millisecond, Warmup: 10 * time.Millisecond}
 	p := here(o, "wal", func(c *rig.Config) { c.Storage = cluster.StorageWAL })
-	p.trial.disk = t.TempDir()
+	p.trial.disk, p.trial.probeDisk = t.TempDir(), true
 	for runs, short := 0, 0; runs < 2; {
 		y := &clusters{}
 		if err := y.start(t.Context(), &p.trial); err != nil {

@@ -163,7 +163,10 @@ func (p *point) seconds() float64 {
 		takes += t.Load.Duration.Seconds() + echoUpAndDown
 	}
 	if t.disk != "" {
-		takes += t.Load.Duration.Seconds() + newLogs
+		takes += newLogs
+	}
+	if t.probeDisk {
+		takes += t.Load.Duration.Seconds()
 	}
 	return takes
 }

@@ -15,7 +15,7 @@ import (
 func All() []*Scenario {
 	return []*Scenario{
 		latency(), peak(), curve(), sizes(), stages(), hops(), costs(), openLoop(),
-		groups(), neighbours(), loss(), durable(), seals(), failover(), store(), micro(),
+		groups(), neighbours(), loss(), durable(), seals(), streams(), failover(), store(), micro(),
 	}
 }
 

@@ -28,7 +28,8 @@ type trial struct {
 	floor      bool // first measure the baseline latency with an echo
 	needsLab   bool // needs a lab even if the transport is not AF_XDP
 
-	disk string // parent directory of the WALs, whose latency is measured first; "": as in Config
+	disk      string // parent directory of the WALs; "": as in Config
+	probeDisk bool   // first measure its latency
 
 	// drive starts the load in place of Cluster.Load, and returns Run.Figures; nil: there are none
 	drive func(context.Context, *rig.Cluster) (map[string]float64, error)
@@ -68,6 +69,12 @@ func (t *trial) config() bench.Config {
 // trialBound is how long a trial may take besides its load and its baselines.
 const trialBound = 60 * time.Second
 
+// bounded returns a context that ends if the trial takes too long.
+func (t *trial) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+	bound := 2*t.Load.Duration + t.Load.Warmup + trialBound
+	return context.WithTimeoutCause(ctx, bound, bench.Failed("it did not end within %v", bound))
+}
+
 // clusters is the system wirepaxos: the clusters of one trial.
 type clusters struct {
 	ctx    context.Context // from start to stop; a lab ends with it
@@ -80,13 +87,11 @@ type clusters struct {
 
 // start measures the trial's baselines first.
 func (y *clusters) start(ctx context.Context, t *trial) (err error) {
-	bound := 2*t.Load.Duration + t.Load.Warmup + trialBound
-	y.ctx, y.cancel = context.WithTimeoutCause(ctx, bound,
-		bench.Failed("it did not end within %v", bound))
+	y.ctx, y.cancel = t.bounded(ctx)
 	ctx, config := y.ctx, t.Config
 	if t.disk != "" {
 		y.dir, err = os.MkdirTemp(t.disk, "wirepaxos-")
-		if err == nil {
+		if err == nil && t.probeDisk {
 			y.write, err = durableWrites(ctx, y.dir, t.Acceptors, t.Load.Duration)
 		}
 		config.StateDir = filepath.Join(y.dir, "state")

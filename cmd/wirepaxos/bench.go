@@ -34,7 +34,7 @@ machine and remove it again. They need root for AF_XDP.`,
 	c.AddCommand(newBenchAll(), newBenchFailover(), newBenchEcho(), newBenchFloor(),
 		newBenchPeers(), newBenchLinks(), newBenchReport(), newBenchCompare(), newEchoEnd(),
 		newBenchCore(), newBenchPaper(), newNeighbour(), newBenchHosts(), newHostsAgent(),
-		newBenchDemo())
+		newBenchDemo(), newServiceEnd())
 	scenarios := []string{"all", "core", "demo", "echo", "failover"}
 	for _, s := range scenario.All() {
 		if s.Short != "" { // the others have a command with its own flags
