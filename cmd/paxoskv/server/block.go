@@ -46,9 +46,10 @@ func (c *conn) block(command *store.Command, args [][]byte) {
 }
 
 func cloneArgs(args [][]byte) [][]byte {
+	all := bytes.Join(args, nil)
 	args = slices.Clone(args)
-	for i := range args {
-		args[i] = bytes.Clone(args[i])
+	for i, arg := range args {
+		args[i], all = all[:len(arg):len(arg)], all[len(arg):]
 	}
 	return args
 }

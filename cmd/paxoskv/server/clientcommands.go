@@ -272,7 +272,8 @@ func (s *Server) setPause(p *pause) {
 func (s *Server) pausesWrites(r *store.Request) bool {
 	writes := true
 	if p := s.pause.Load(); p != nil && p.onlyWrites && time.Now().Before(p.until) {
-		s.replica.Peek(func() { writes = slices.ContainsFunc(r.Commands, s.Store.MayWrite) })
+		commands := store.Unpacked(r.Commands)
+		s.replica.Peek(func() { writes = slices.ContainsFunc(commands, s.Store.MayWrite) })
 	}
 	return writes
 }

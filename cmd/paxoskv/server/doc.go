@@ -7,6 +7,7 @@
 //  2. The server answers connection and administration commands itself (table.go).
 //  3. The other commands become one store request (conn.go). A read-only request runs locally once
 //     the replica has reached the read index. Any other goes through the log (quorum.go).
+//     Small transactions share that request (transaction.go).
 //  4. The replies are sent in one write that does not wait (wire.go). The connection queues the
 //     rest (outbox.go) and reads again. Its commands take effect in order.
 //

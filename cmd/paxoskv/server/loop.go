@@ -72,7 +72,10 @@ func (c *conn) Answered(n, sent int, rest []byte, now time.Time) {
 	c.dropWaiting(n)
 }
 
-func (c *conn) Abort() { c.waiting, c.closing = nil, true }
+func (c *conn) Abort() {
+	c.waiting, c.acks = nil, nil
+	c.closing = true
+}
 
 func (c *conn) End() {
 	c.server.disks.end(c.turn)

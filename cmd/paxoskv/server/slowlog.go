@@ -59,7 +59,11 @@ func (s *Server) isSlow(took time.Duration) bool {
 // expensive.
 func (c *conn) timeRequest(began time.Time, commands [][][]byte) {
 	took := time.Since(began)
-	if !c.server.isSlow(took) || len(commands) == 0 {
+	if !c.server.isSlow(took) {
+		return
+	}
+	commands = store.Unpacked(commands)
+	if len(commands) == 0 {
 		return
 	}
 	suspect := slices.IndexFunc(commands, func(args [][]byte) bool {

@@ -17,7 +17,7 @@ type command struct {
 }
 
 // flags say when a command may run.
-type flags uint8
+type flags uint16
 
 const (
 	beforeAuth      flags = 1 << iota // before the client has given the password
@@ -28,6 +28,7 @@ const (
 	refuses                           // unsupported: it only returns an error
 	untimed                           // not for the slow log: secret, endless, or timed elsewhere
 	subscribes                        // it only changes the subscriptions: see commitSubscriptions
+	joinsBurst                        // it runs before the queued commands, and orders its reply
 )
 
 // tables has the commands by topic.

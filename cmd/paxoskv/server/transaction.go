@@ -5,18 +5,20 @@ import (
 	"errors"
 	"slices"
 
+	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/cmd/paxoskv/store"
 )
 
 var transactionCommands = []command{
-	row("multi", 1, direct, func(c *conn, _ [][]byte) error {
+	row("multi", 1, direct|joinsBurst, func(c *conn, _ [][]byte) error {
 		if c.transaction != nil {
 			return errors.New("ERR MULTI calls can not be nested")
 		}
 		c.transaction = &transaction{reading: true}
-		return c.replyOK()
+		c.acknowledge("OK")
+		return nil
 	}),
-	row("exec", 1, direct|untimed, exec),
+	row("exec", 1, direct|joinsBurst, exec),
 	row("discard", 1, direct, func(c *conn, _ [][]byte) error {
 		if c.transaction == nil {
 			return errors.New("ERR DISCARD without MULTI")
@@ -64,9 +66,8 @@ func (c *conn) enqueue(own *command, args [][]byte, err error) error {
 			t.reading = t.reading && command.OnlyReads(args)
 		}
 	}
-	copied, before := make([][]byte, len(args)), t.bytes
-	for i, arg := range args {
-		copied[i] = bytes.Clone(arg)
+	before := t.bytes
+	for _, arg := range args {
 		t.bytes += len(arg) + len("$\r\n\r\n")
 	}
 	memory := t.memory + t.bytes - before + queuedCommandSize + len(args)*argumentSize
@@ -79,11 +80,44 @@ func (c *conn) enqueue(own *command, args [][]byte, err error) error {
 	}
 	if !t.refused {
 		t.memory = memory
-		t.queued = append(t.queued, queued{own, copied})
+		t.queued = append(t.queued, queued{own, cloneArgs(args)})
 	}
-	c.submit()
-	c.reply(func() { c.out.Simple("QUEUED") })
+	c.acknowledge("QUEUED")
 	return nil
+}
+
+// ack is a reply to MULTI or to a queued command. It depends on no earlier command of the burst,
+// but must follow their replies.
+type ack struct {
+	after  int // so many of conn.waiting
+	status string
+}
+
+// acknowledge replies with a status, without ending the burst.
+func (c *conn) acknowledge(status string) {
+	if len(c.waiting) > 0 {
+		c.acks = append(c.acks, ack{len(c.waiting), status})
+		return
+	}
+	c.reply(func() { c.out.Simple(status) })
+}
+
+// passWithAcks is pass for the replies to the first waiting commands, and the acks that follow
+// them.
+func (c *conn) passWithAcks(result *store.Result) {
+	done, passed := result.Len(), 0
+	var later []ack
+	for _, a := range c.acks {
+		if a.after > done {
+			later = append(later, ack{a.after - done, a.status})
+			continue
+		}
+		c.pass(result.Take(a.after - passed))
+		c.out.Simple(a.status)
+		passed = a.after
+	}
+	c.pass(result.Replies)
+	c.acks = later
 }
 
 func exec(c *conn, _ [][]byte) error {
@@ -96,13 +130,46 @@ func exec(c *conn, _ [][]byte) error {
 		return redisError("EXECABORT Transaction discarded because of previous errors.")
 	}
 	r := store.Request{Atomic: true, Watches: watches}
+	r.Commands = make([][][]byte, 0, len(t.queued))
 	for _, q := range t.queued {
 		if q.own == nil {
 			r.Commands = append(r.Commands, q.args)
 		}
 	}
 	// Only the replicated clock can tell whether a watched key has expired.
-	result, err := c.request(&r, t.reading && len(watches) == 0)
+	t.reading = t.reading && len(watches) == 0
+	if c.mayJoinBurst(t, &r) {
+		c.waiting = append(c.waiting, store.Transaction(watches, r.Commands))
+		c.reading = c.reading && t.reading
+		return nil
+	}
+	c.submit()
+	var err error
+	if !c.closing {
+		c.reply(func() { err = c.execAlone(t, &r) })
+	}
+	return err
+}
+
+// mayJoinBurst reports whether a transaction, whose own request would be r, can share that of its
+// burst. It must be small, since a burst may already have a command of the largest size.
+func (c *conn) mayJoinBurst(t *transaction, r *store.Request) bool {
+	size := t.bytes
+	if len(r.Watches) > 0 {
+		size += c.watchedBytes
+	}
+	switch {
+	case c.server.level.Load() < feature.BurstTransactions, size > maxBurst:
+		return false
+	case len(r.Commands) < len(t.queued): // the server's own commands run amid its replies
+		return false
+	}
+	return !slices.ContainsFunc(r.Commands, isPublish) || c.server.storeCountsAll()
+}
+
+// execAlone runs a transaction as a request of its own.
+func (c *conn) execAlone(t *transaction, r *store.Request) error {
+	result, err := c.request(r, t.reading)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
+	"wirepaxos/cmd/paxoskv/store"
 )
 
 func TestTransactions(t *testing.T) {
@@ -106,5 +109,53 @@ func TestWatchAfterExpiry(t *testing.T) {
 	}
 	if aborted > rounds/3 { // on a busy machine the replicated clock may stand still
 		t.Errorf("%d of %d transactions abort", aborted, rounds)
+	}
+}
+
+// Pipelined transactions share a log entry, and their replies keep their order. That holds for one
+// that began in an earlier burst, and beside those that must run alone.
+func TestPipelinedTransactions(t *testing.T) {
+	for _, level := range []uint32{feature.BurstTransactions - 1, feature.BurstTransactions} {
+		all := startRisingTo(t, level, 0, nil)
+		c := all.dial(0)
+		c.expect("SET a 0 => +OK\nWATCH a => +OK\nMULTI => +OK")
+		const n = 50
+		before := all.applied.Load()
+		c.send(strings.Repeat("INCR a\r\nEXEC\r\nGET b\r\nMULTI\r\n", n) + "GET a")
+		for i := range n {
+			c.expectReply("+QUEUED", fmt.Sprint("*1 :", i+1), "$-1", "+OK")
+		}
+		c.expectReply("+QUEUED")
+		entries := all.applied.Load() - before
+		if shared := entries < n/2; shared != (level == feature.BurstTransactions) {
+			t.Errorf("level %d: %d transactions take %d entries", level, n, entries)
+		}
+		c.expect("EXEC => *1 $2 50\nWATCH a => +OK")
+		c.send(strings.Join([]string{"INCR a", "MULTI", "INCR a", "EXEC",
+			"MULTI", "MULTI", "INCR a", "PING", "EXEC", "INCR b", "MULTI", "NOSUCH", "EXEC",
+			"MULTI", "INCR a", "DISCARD", "CLIENT REPLY OFF", "INCR b", "MULTI", "INCR a", "EXEC",
+			"CLIENT REPLY ON", "MGET a b"}, "\r\n"))
+		c.expectReply(":51", "+OK", "+QUEUED", "*-1",
+			"+OK", "-ERR MULTI calls…", "+QUEUED", "+QUEUED", "*2 :52 +PONG",
+			":1", "+OK", "-ERR unknown…", "-EXECABORT…", "+OK", "+QUEUED", "+OK",
+			"+OK", "*2 $2 53 $1 2")
+	}
+}
+
+// The store splits an expensive burst. Each acknowledgement still follows the right reply.
+func TestAcksOfUnfinishedBurst(t *testing.T) {
+	c := &conn{waiting: make([][][]byte, 1)}
+	c.acknowledge("A")
+	c.waiting = make([][][]byte, 3)
+	c.acknowledge("B")
+	for _, replies := range [][]string{{"1", "2"}, {"3", "4"}} {
+		var result store.Result
+		for _, reply := range replies {
+			result.Add([]byte(reply))
+		}
+		c.passWithAcks(&result)
+	}
+	if got := string(c.out.Buffer); got != "1+A\r\n23+B\r\n4" || len(c.acks) > 0 {
+		t.Errorf("got %q, and %v are left", got, c.acks)
 	}
 }

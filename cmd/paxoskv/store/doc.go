@@ -14,7 +14,7 @@
 //
 // Work is charged to a budget in advance (budget.go, refund.go). A script or transaction that hits
 // the budget or another limit is rolled back (undo.go). An expensive burst is left Unfinished, and
-// the server resubmits the rest.
+// the server resubmits the rest. Small transactions are commands of a burst (transaction.go).
 //
 // Blocked commands are part of the replicated state (blocking_waiters.go). The write that adds an
 // element serves them (blocking_handoff.go), and the element is put back if the client is gone
