@@ -48,6 +48,8 @@ func (l *local) run(s session) (replies []reply, err error) {
 			answer = reply{kind: '*', items: l.heard}
 		case string(c.args[0]) == watch, string(c.args[0]) == touched:
 			answer = l.watch(c.args)
+		case string(c.args[0]) == pipeline:
+			answer, err = l.pipeline(c.args)
 		case lapses(c.args):
 			answer = l.lapse(c.args)
 		case scans(c.args):

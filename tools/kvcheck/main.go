@@ -4,7 +4,7 @@
 // Each data type has a file with the grammar of its commands: strings.go, and so on. A session is a
 // few hundred commands on an empty store. If replies, keyspace notifications or the effects on
 // WATCH differ, the session is minimized and printed. Some commands find their keys expired, but
-// not yet removed (backlog.go).
+// not yet removed (backlog.go). Others are pipelined, in transactions (pipeline.go).
 //
 // With -replicas, blocking clients are compared first (blocking.go). Then the commands go to
 // running replicas, randomly through the event loop or a goroutine. Without redis-server, kvcheck

@@ -93,7 +93,7 @@ func (r *redis) run(s session) ([]reply, error) {
 		}
 		command := store.Lookup(c.args[0])
 		blocks := command != nil && command.Flags&store.Blocks != 0
-		talks := slices.Contains([]string{events, watch, touched, lapse, watchFirst},
+		talks := slices.Contains([]string{events, watch, touched, lapse, watchFirst, pipeline},
 			string(c.args[0]))
 		switch {
 		case string(c.args[0]) == checkpoint, isCutOff(c.args) && r.mix == nil:
@@ -141,6 +141,8 @@ func (r *redis) talk(args [][]byte) (reply, error) {
 		return r.events()
 	case name == watch, name == touched:
 		return r.watch(args)
+	case name == pipeline:
+		return r.pipeline(args)
 	case lapses(args):
 		return r.lapse(args)
 	}

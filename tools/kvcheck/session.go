@@ -62,7 +62,7 @@ func (d *generator) newSession(seed uint64) session {
 	s := session{protocol: 2 + int(seed%2)}
 	s.commands = append(s.commands, command{parse(eventsForm, nil)(d.random, nil), exact})
 	for range sessionLength - 3 {
-		s.commands = append(s.commands, d.withBacklog(d.command())...)
+		s.commands = append(s.commands, d.withBacklog(d.step())...)
 	}
 	s.commands = append(s.commands, command{[][]byte{[]byte(events)}, sameEvents},
 		command{[][]byte{[]byte(checkpoint)}, shape})
