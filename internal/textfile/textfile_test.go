@@ -1,6 +1,9 @@
 package textfile
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestDecode(t *testing.T) {
 	for text, want := range map[string]string{
@@ -16,5 +19,14 @@ func TestDecode(t *testing.T) {
 		if got := Decode([]byte(text)); string(got) != want {
 			t.Errorf("%q became %q, want %q", text, got, want)
 		}
+	}
+}
+
+func TestLimit(t *testing.T) {
+	if _, err := Read("/dev/zero"); err == nil || !strings.Contains(err.Error(), "more than 16 MiB") {
+		t.Errorf("an endless file: %v", err)
+	}
+	if text, err := ReadAll(strings.NewReader("1234"), "it", 4); err != nil || len(text) != 4 {
+		t.Errorf("a text at the limit: %q, %v", text, err)
 	}
 }

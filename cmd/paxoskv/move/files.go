@@ -17,6 +17,7 @@ import (
 	"wirepaxos/cmd/paxoskv/rdb"
 	"wirepaxos/cmd/paxoskv/resp"
 	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/internal/textfile"
 )
 
 // file is an RDB file, an append-only file, or the first followed by the second.
@@ -257,7 +258,7 @@ var manifestLine = regexp.MustCompile(`^file ("(?:[^"\\]|\\.)*"|\S+) .*\btype ([
 // readManifest returns the base file followed by the incremental files. It skips history files
 // (type h), which the base already covers.
 func readManifest(path string) (paths []string, err error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
