@@ -264,3 +264,12 @@ func TestFindingSaysWhenNoDifferenceIsShown(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+func TestPlotsAreXML(t *testing.T) {
+	c := chart{title: "gr\xf6\xdfe \x1b <b>"}
+	one := bench.SpreadOf([]float64{1})
+	c.lines = []line{{label: "a\x00", marks: []mark{{x: one, y: one}}}}
+	if err := xml.Unmarshal([]byte(c.svg()), new(struct{})); err != nil {
+		t.Error(err)
+	}
+}

@@ -56,6 +56,7 @@ func TestBadFiles(t *testing.T) {
 	for _, test := range []struct{ path, text, want string }{
 		{"", good[:len(good)-12], `in key "last" of database 1: the data is cut off`},
 		{"", good[:len(good)-3], `after key "last" of database 1: the data is cut off`},
+		{"", string(resp.Append(nil, "x\nforged \x1b[2J", "key")), `X\nFORGED \x1b[2J`},
 		{"", strings.Replace(good, "first", "First", 1), "the checksum is wrong"},
 		{"", "VALKEY081\x18\x03odd\x00", `key "odd": paxoskv cannot read values of type 24 in Valkey`},
 		{"", "REDIS0009\x07\x01j\x00\x00", `key "j": paxoskv has no values of the module type`},

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"wirepaxos/internal/printable"
 )
 
 // Stderr and Stdout write to the standard files. After Detach they neither block nor fail, and each
@@ -103,7 +105,7 @@ func (t text) WithAttrs([]slog.Attr) slog.Handler       { return t }
 func (t text) WithGroup(string) slog.Handler            { return t }
 
 func (t text) Handle(_ context.Context, r slog.Record) error {
-	line := r.Message + "\n"
+	line := printable.Lines(r.Message) + "\n"
 	if r.Level >= slog.LevelWarn {
 		line = t.prefix + line
 	}

@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"wirepaxos/internal/printable"
 	"wirepaxos/paxos"
 )
 
@@ -19,7 +20,7 @@ type ProcessAnswer struct {
 }
 
 // AskProcesses asks all processes concurrently, for a consistent view. There is an answer for each
-// group of a process.
+// group of a process. Control characters in its texts are escaped.
 func AskProcesses(sockets []string, group uint16) []ProcessAnswer {
 	answers := make([][]ProcessAnswer, len(sockets))
 	var asking sync.WaitGroup
@@ -30,6 +31,7 @@ func AskProcesses(sockets []string, group uint16) []ProcessAnswer {
 				answers[i] = []ProcessAnswer{{Socket: socket, Error: err.Error()}}
 				return
 			}
+			printable.Fields(&all)
 			for _, s := range all {
 				answers[i] = append(answers[i], ProcessAnswer{Socket: socket, Status: s})
 			}

@@ -2,6 +2,7 @@ package control
 
 import (
 	"errors"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -94,5 +95,26 @@ func stale(t *testing.T, path string) {
 	l.Close()
 	if _, err := os.Stat(path); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// A line that is too long gets its error before it ends.
+func TestEndlessRequest(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "s")
+	c, err := Listen(path, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	conn, err := net.Dial("unix", path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err := conn.Write(make([]byte, maxRequest)); err != nil {
+		t.Fatal(err)
+	}
+	if answer, _ := io.ReadAll(conn); !strings.Contains(string(answer), "may have 1048576 bytes") {
+		t.Errorf("got %q", answer)
 	}
 }

@@ -105,3 +105,15 @@ func TestTailFollows(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestTailEscapes(t *testing.T) {
+	dir := t.TempDir()
+	w := newWriter(t, dir, 0)
+	w.deliver(1, &paxos.Delivery{Data: []byte("a\x1b[2J\xff")})
+	for escape, want := range map[bool]string{false: "a\x1b[2J\xff", true: `a\x1b[2J\xff`} {
+		lines, _ := runTail(t, Tail{Dir: dir, Format: "text", Escape: escape})
+		if len(lines) != 1 || lines[0] != want {
+			t.Errorf("got %q, want %q", lines, want)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -277,5 +278,23 @@ func TestExporterAsSource(t *testing.T) {
 		all[1].Socket != e.address+" "+path || all[1].Status.Acceptors[0].Counters.BelowLow != 8 {
 		text, _ := json.Marshal(all)
 		t.Errorf("%s", text)
+	}
+}
+
+// No text of an answer can forge a line, whether it comes from a socket or over HTTP.
+func TestAnswersStayText(t *testing.T) {
+	const forged = "x\nFORGED \x1b[2J"
+	status := sample(1)
+	status.Cluster = forged
+	path := filepath.Join(t.TempDir(), "s")
+	process(t, path, func() (any, error) { return status, nil })
+	exporter := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode([]control.ProcessAnswer{{Status: status}})
+	}))
+	defer exporter.Close()
+	for _, name := range []string{path, exporter.URL} {
+		if a := askSource(name)[0]; a.Status == nil || a.Status.Cluster != `x\nFORGED \x1b[2J` {
+			t.Errorf("%s: %+v", name, a)
+		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"wirepaxos/internal/printable"
 )
 
 const (
@@ -20,7 +22,7 @@ type progress struct {
 func newProgress(out io.Writer) progress { return progress{out, time.Now(), time.Now()} }
 
 func (p *progress) printf(format string, args ...any) {
-	fmt.Fprintf(p.out, format+"\n", args...)
+	fmt.Fprintln(p.out, printable.Line(fmt.Sprintf(format, args...)))
 	p.printed = time.Now()
 }
 
