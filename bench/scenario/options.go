@@ -27,6 +27,7 @@ type Options struct {
 	StateDir         string        // where logs are kept meanwhile; "": the temporary directory
 	Rows             []string      // of StoreRows, to measure; none: all
 	Keys             int           // number of keys in the store benchmark's heavyRows
+	Seed             uint64        // draws the arguments of the store's row "commands"; 0: any
 
 	JSON string // write the suite to this file
 	Out  string // write the suite and the latencies of each point into this directory

@@ -43,12 +43,15 @@ the aims, each the median over the rounds.
   space        500 MB in values of 1,000 bytes: the memory, also after 90 % are deleted, ` +
 			`and the disk
                after all are. It needs 6 GB in --state-dir
+  commands     the processor time of one replica for each family of commands, with a fifth of --keys
+               and with twice as many elements. --seed draws the arguments. The worst ratios to Redis
+               come first
 
 The rows keys, delete and checkpoints and the value of 16 MB have their full size, ` +
 			`and aims, only with
 --keys 1000000. With fewer keys they shrink in proportion, and their figures are notes. ` +
-			`So does space
-below the default of --keys. There are three rounds.
+			`So do space
+and commands below the default of --keys. There are three rounds.
 
 It needs the program paxoskv beside this one, or the sources and go to build it. ` +
 			`Without redis-server the
@@ -75,6 +78,7 @@ type storeSystem struct {
 var (
 	ownInMemory  = &storeSystem{"paxoskv", "paxoskv", "paxoskv", "memory", 0}
 	ownDurable   = &storeSystem{"paxoskv-durable", "paxoskv on disk", "paxoskv", "wal", 0}
+	ownAlone     = &storeSystem{"paxoskv-alone", "one replica of paxoskv", "paxoskv", "memory", 0}
 	redisAlone   = &storeSystem{"redis", "Redis alone", "Redis", "memory", 0}
 	redisCopied  = &storeSystem{"redis-wait", "Redis and 2 replicas, WAIT 1", "Redis", "memory", 1}
 	redisDurable = &storeSystem{"redis-durable", "Redis on disk and 2 replicas, WAIT 1", "Redis",

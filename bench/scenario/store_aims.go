@@ -53,10 +53,11 @@ func (o *Options) storeAims(s *bench.Scenario) (aims []bench.Aim, notes []string
 	atSize[true].addFixed()
 	atSize[o.Keys == boundKeys].addSized(o)
 	atSize[o.Keys >= defaultKeys].addSpace(o)
+	table := atSize[o.Keys >= defaultKeys].addCommands(o)
 	for _, a := range atSize[false].aims {
 		notes = append(notes, fmt.Sprintf("%s: %v", a.What, a.Measured))
 	}
-	return atSize[true].aims, notes
+	return atSize[true].aims, append(notes, table...)
 }
 
 // addFixed adds the aims that do not depend on Options.Keys.
@@ -106,7 +107,7 @@ func (l *storeAimList) addSized(o *Options) {
 		"%s deleted: %% of their memory kept, within %.3g s", keys,
 		o.scaled(storeShrinks).Seconds()))
 
-	few, many := o.checkpointKeys()
+	few, many := o.twoSizes()
 	wait := func(keys int) string { return fmt.Sprint("paxoskv-checkpoints-", keys) }
 	for _, keys := range []int{few, many} {
 		l.atMost(50, l.spread(wait(keys), "wait_ms"), fmt.Sprintf("%d keys, %d SET/s, checkpoints "+

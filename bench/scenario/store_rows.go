@@ -1,8 +1,10 @@
 package scenario
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -10,7 +12,7 @@ import (
 
 // StoreRows are the parts of the scenario "store".
 var StoreRows = []string{"set", "get", "machine", "kill", "idle", "durable", "expiring", "keys",
-	"delete", "checkpoints", "large", "space"}
+	"delete", "checkpoints", "large", "space", "commands"}
 
 // The rows that grow with Options.Keys have aims only at boundKeys. The defaults keep runs short.
 const (
@@ -25,6 +27,7 @@ func (o *Options) checkStore() error {
 			return fmt.Errorf("rows %s does not exist: %s", row, strings.Join(StoreRows, ", "))
 		}
 	}
+	o.Seed = cmp.Or(o.Seed, 1+rand.Uint64N(1e6))
 	fill(&o.Keys, o.Quick, defaultKeys, quickKeys)
 	if o.Keys < minKeys || o.Keys > maxKeys {
 		return fmt.Errorf("keys %d: want %d to %d", o.Keys, minKeys, maxKeys)
@@ -50,8 +53,8 @@ func (o *Options) scaled(d time.Duration) time.Duration {
 // largeSize returns the bytes of the value of the row "large".
 func (o *Options) largeSize() int { return storeLargeSize * min(o.Keys, boundKeys) / boundKeys }
 
-// checkpointKeys returns the two sizes of the row "checkpoints".
-func (o *Options) checkpointKeys() (few, many int) { return o.Keys / 5, 2 * o.Keys }
+// twoSizes returns the sizes of the rows "checkpoints" and "commands".
+func (o *Options) twoSizes() (few, many int) { return o.Keys / 5, 2 * o.Keys }
 
 // The loads. The median latency is measured with one client.
 var (
@@ -100,7 +103,7 @@ func (o *Options) storeTurns() (turns []*storeServers) {
 		storeStep{"delete", "delete", writing(o.Keys) + o.scaled(storeShrinks), nil,
 			(*storeServers).deleteKeys})
 	turn(redisCopied, manyKeys)
-	few, many := o.checkpointKeys()
+	few, many := o.twoSizes()
 	for _, keys := range []int{few, many} {
 		turn(ownInMemory, storeStep{"checkpoints", fmt.Sprint("checkpoints-", keys),
 			writing(keys) + o.steadyTime(), nil,
@@ -118,5 +121,7 @@ func (o *Options) storeTurns() (turns []*storeServers) {
 		turn(y, storeStep{"space", "space", 3 * o.spaceTime(spaceSettles), nil,
 			(*storeServers).space})
 	}
+	turn(ownAlone, o.commandSteps()...)
+	turn(redisAlone, o.commandSteps()...)
 	return turns
 }

@@ -127,10 +127,13 @@ func (s *storeServers) start(ctx context.Context, _ *trial) (err error) {
 	for i := range ports.InRow {
 		s.addresses = append(s.addresses, fmt.Sprintf("127.0.0.1:%d", s.port+i))
 	}
-	if s.system == "Redis" {
+	switch {
+	case s.system == "Redis":
 		s.addresses = s.addresses[:1+2*s.copies] // a majority has each write
 		err = s.startRedis(ctx)
-	} else {
+	case s.storeSystem == ownAlone:
+		err = s.startAlone(ctx)
+	default:
 		err = s.startPaxoskv(ctx)
 	}
 	// Loads read and overwrite these keys, and idle replicas have them.
@@ -157,6 +160,21 @@ func (s *storeServers) startPaxoskv(ctx context.Context) error {
 		}
 	}
 	return err
+}
+
+// startAlone starts a store of one replica, whose node takes the second port.
+func (s *storeServers) startAlone(ctx context.Context) error {
+	err := s.launch("paxoskv serve", "serve", "--peers", "1="+s.addresses[1], "--id", "1",
+		"--bootstrap", "--listen", s.addresses[0], "--state-dir", filepath.Join(s.dir, "state"),
+		"--storage", "memory", "--control", "none")
+	s.addresses = s.addresses[:1]
+	if err != nil {
+		return err
+	}
+	return s.await(ctx, "the start of paxoskv", func() error {
+		_, err := askStore(s.addresses[0], "xlen", "none") // it fails until the level has risen
+		return err
+	})
 }
 
 // startRedis starts a Redis server, and a replica of it at each further address.

@@ -80,8 +80,10 @@ func addScenario(f *pflag.FlagSet, o *scenario.Options, list ...*scenario.Scenar
 	if slices.ContainsFunc(list, (*scenario.Scenario).HasRows) {
 		f.StringSliceVar(&o.Rows, "rows", nil, "only these rows of the store, with commas: "+
 			strings.Join(scenario.StoreRows, ", "))
-		f.IntVar(&o.Keys, "keys", 0, "size of the store's rows keys, delete, checkpoints, large "+
-			"and space (default 50000; quick: 5000)")
+		f.IntVar(&o.Keys, "keys", 0, "size of the store's rows keys, delete, checkpoints, large, "+
+			"space and commands (default 50000; quick: 5000)")
+		f.Uint64Var(&o.Seed, "seed", 0,
+			"draws the arguments of the store's row commands (default: a new one)")
 	}
 	if !slices.ContainsFunc(list, (*scenario.Scenario).HasClusters) {
 		return
@@ -120,7 +122,7 @@ func commandFor(f *pflag.FlagSet, name string) string {
 	f.Visit(func(f *pflag.Flag) {
 		switch {
 		case f.Name == "json" || f.Name == "out" || f.Name == "only":
-		case (f.Name == "rows" || f.Name == "keys") && name != "store":
+		case (f.Name == "rows" || f.Name == "keys" || f.Name == "seed") && name != "store":
 		case f.Value.Type() == "bool":
 			w = append(w, "--"+f.Name)
 		default:
