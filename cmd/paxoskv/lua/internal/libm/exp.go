@@ -30,17 +30,37 @@ func Exp(x float64) float64 {
 	if math.IsNaN(x) {
 		return x
 	}
+	if e, ok := quickExp(wide{hi: x}, 0); ok {
+		return e
+	}
 	m, k := exp(wide{hi: x})
 	return math.Ldexp(m.hi, k)
+}
+
+// quickExp returns e^x if its estimate is good enough. xError bounds the relative error of x.
+func quickExp(x wide, xError float64) (e float64, ok bool) {
+	size := math.Abs(x.hi)
+	if size > maxExp {
+		return 0, false
+	}
+	m, k := estimateExp(x)
+	e, ok = m.rounded(expError + float64(size*xError))
+	return math.Ldexp(e, k), ok
+}
+
+// nearOne returns a positive, finite x as m·2^k, with m between √½ and √2.
+func nearOne(x float64) (m float64, k int) {
+	m, k = math.Frexp(x)
+	if m < math.Sqrt2/2 {
+		return m + m, k - 1
+	}
+	return m, k
 }
 
 // log returns the natural logarithm of a positive, finite x. With x = m·2^k that is
 // k·ln 2 + 2·atanh((m-1)/(m+1)).
 func log(x float64) wide {
-	m, k := math.Frexp(x)
-	if m < math.Sqrt2/2 {
-		m, k = m+m, k-1
-	}
+	m, k := nearOne(x)
 	s := wide{hi: m - 1}.div(sum(m, 1))
 	return ln2.mul(wide{hi: float64(k)}).add(s.mul(atanhSeries.at(s.mul(s))).scale(2))
 }
@@ -59,6 +79,9 @@ func logTimes(x float64, factor wide) float64 {
 		return math.NaN()
 	case !isFinite(x):
 		return x
+	}
+	if l, ok := estimateLog(x).times(factor).rounded(logError); ok {
+		return l
 	}
 	return log(x).mul(factor).hi
 }
@@ -90,6 +113,9 @@ func power(x, y float64) float64 {
 		return 0
 	case y == math.Trunc(y) && math.Abs(y) <= 64:
 		return integerPower(x, int(y))
+	}
+	if p, ok := quickExp(estimateLog(x).times(wide{hi: y}), logError); ok {
+		return p
 	}
 	m, k := exp(log(x).mul(wide{hi: y}))
 	return math.Ldexp(m.hi, k)

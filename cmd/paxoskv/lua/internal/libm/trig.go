@@ -77,7 +77,17 @@ func Sin(x float64) float64 {
 	case math.Signbit(x):
 		return -Sin(-x)
 	}
-	return sin(reduce(x)).hi
+	return shiftedSin(x, 0)
+}
+
+// shiftedSin returns the sine of x + quarters·π/2, for a finite x ≥ 0.
+func shiftedSin(x float64, quarters int) float64 {
+	estimate, usable := estimateSin(x, quarters)
+	if s, ok := estimate.rounded(sinError); ok && usable {
+		return s
+	}
+	r, n := reduce(x)
+	return sin(r, n+uint64(quarters)).hi
 }
 
 // Cos returns the cosine of x.
@@ -85,8 +95,7 @@ func Cos(x float64) float64 {
 	if !isFinite(x) {
 		return math.NaN()
 	}
-	r, n := reduce(math.Abs(x))
-	return sin(r, n+1).hi
+	return shiftedSin(math.Abs(x), 1)
 }
 
 // Tan returns the tangent of x.
@@ -97,18 +106,36 @@ func Tan(x float64) float64 {
 	case math.Signbit(x):
 		return -Tan(-x)
 	}
+	sine, hasSine := estimateSin(x, 0)
+	cosine, hasCosine := estimateSin(x, 1)
+	if t, ok := sine.div(cosine).rounded(2 * sinError); ok && hasSine && hasCosine {
+		return t
+	}
 	r, n := reduce(x)
 	return sin(r, n).div(sin(r, n+1)).hi
 }
 
 // angle returns the angle of the point (x, y), for y ≥ 0. It is not the origin.
-func angle(y, x wide) wide {
+func angle(y, x wide) float64 {
+	if a, ok := mirrored(y, x, estimateLowAngle).rounded(angleError); ok {
+		return a
+	}
+	return mirrored(y, x, lowAngle).hi
+}
+
+// mirrored is angle, by way of a function for the angles up to π/4.
+func mirrored(y, x wide, low func(y, x wide) wide) wide {
 	switch {
 	case x.hi < 0:
-		return pi.sub(angle(y, x.neg()))
+		return pi.sub(mirrored(y, x.neg(), low))
 	case y.hi > x.hi:
-		return halfPi.sub(angle(x, y))
+		return halfPi.sub(low(x, y))
 	}
+	return low(y, x)
+}
+
+// lowAngle returns the angle of the point (x, y), for 0 ≤ y ≤ x.
+func lowAngle(y, x wide) wide {
 	for range 2 { // adding the radius to x halves the angle
 		x = x.add(x.mul(x).add(y.mul(y)).sqrt())
 	}
@@ -130,7 +157,7 @@ func Atan2(y, x float64) float64 {
 	my, ky := frexp(math.Abs(y))
 	mx, kx := frexp(x)
 	my = math.Ldexp(my, max(-200, min(ky-kx, 200)))
-	return math.Copysign(angle(wide{hi: my}, wide{hi: mx}).hi, y)
+	return math.Copysign(angle(wide{hi: my}, wide{hi: mx}), y)
 }
 
 // frexp is math.Frexp with a huge power of two for infinity.
@@ -155,7 +182,7 @@ func Asin(x float64) float64 {
 	case isTiny(x):
 		return x
 	}
-	return math.Copysign(angle(wide{hi: math.Abs(x)}, leg(x)).hi, x)
+	return math.Copysign(angle(wide{hi: math.Abs(x)}, leg(x)), x)
 }
 
 // Acos returns the arccosine of x.
@@ -163,5 +190,5 @@ func Acos(x float64) float64 {
 	if math.Abs(x) > 1 || math.IsNaN(x) {
 		return math.NaN()
 	}
-	return angle(leg(x), wide{hi: x}).hi
+	return angle(leg(x), wide{hi: x})
 }

@@ -6,7 +6,8 @@
 //
 // A function reduces its argument, sums a Taylor series in double-double arithmetic to about 75
 // bits, and rounds once. So the result is nearly always the nearest float64, and exact results are
-// exact. Subnormal results are rounded twice. The sign and payload of a NaN are not defined.
+// exact. Subnormal results are rounded twice. The sign and payload of a NaN are not defined. Most
+// calls get the same bits sooner: see estimate.go.
 //
 // The results are part of the store's feature level 4. Changing any bit needs a new feature level.
 package libm
