@@ -22,10 +22,9 @@ func (c *compiler) operation(node ast.Expr) expression {
 		return c.comparison(n)
 	case *ast.StringConcatOpExpr:
 		return c.concatenation(n)
-	case *ast.ArithmeticOpExpr:
-		return c.arithmetic(n.Operator, n.Lhs, n.Rhs)
-	case *ast.UnaryMinusOpExpr:
-		return c.arithmetic("u", n.Expr, n.Expr)
+	case *ast.ArithmeticOpExpr, *ast.UnaryMinusOpExpr:
+		compute := c.arithmetic(n)
+		return func(f *frame) Value { return compute(f).boxed() }
 	case *ast.UnaryNotOpExpr:
 		value := c.value(n.Expr)
 		return func(f *frame) Value { return !truth(value(f)) }
@@ -47,11 +46,13 @@ func (c *compiler) operation(node ast.Expr) expression {
 	return nil
 }
 
-// arithmetics has what an operator does, and its metamethod.
-var arithmetics = map[string]struct {
+// arithmetic has what an operator does, and its metamethod.
+type arithmetic struct {
 	do    func(r *Run, x, y float64) float64
 	event string
-}{
+}
+
+var arithmetics = map[string]*arithmetic{
 	"+": {func(_ *Run, x, y float64) float64 { return x + y }, "__add"},
 	"-": {func(_ *Run, x, y float64) float64 { return x - y }, "__sub"},
 	"*": {func(_ *Run, x, y float64) float64 { return float64(x * y) }, "__mul"},
@@ -64,41 +65,83 @@ var arithmetics = map[string]struct {
 // modulo rounds the product, so that no architecture uses a fused multiply-add.
 func modulo(x, y float64) float64 { return x - float64(math.Floor(x/y)*y) }
 
-func (c *compiler) arithmetic(operator string, lhs, rhs ast.Expr) expression {
-	left, from := c.value(lhs), c.site(lhs)
-	right, with := left, from
-	unary := operator == "u"
-	if !unary {
-		right, with = c.value(rhs), c.site(rhs)
+// operand is a value within arithmetic. Unlike in a Value, a number needs no allocation there.
+type operand struct {
+	isNumber bool
+	number   float64
+	other    Value
+}
+
+func (o operand) boxed() Value {
+	if o.isNumber {
+		return number(o.number)
 	}
-	do, event := arithmetics[operator].do, arithmetics[operator].event
-	return func(f *frame) Value {
+	return o.other
+}
+
+func unboxed(v Value) operand {
+	n, isNumber := v.(float64)
+	return operand{isNumber, n, v}
+}
+
+// operand compiles a side of an arithmetic operator.
+func (c *compiler) operand(node ast.Expr) func(f *frame) operand {
+	switch node.(type) {
+	case *ast.ArithmeticOpExpr, *ast.UnaryMinusOpExpr:
+		c.enter(node.Line())
+		defer c.exit()
+		return c.arithmetic(node)
+	}
+	value := c.value(node)
+	return func(f *frame) operand { return unboxed(value(f)) }
+}
+
+// arithmetic compiles a binary arithmetic operator, or the unary minus.
+func (c *compiler) arithmetic(node ast.Expr) func(f *frame) operand {
+	n, binary := node.(*ast.ArithmeticOpExpr)
+	if !binary {
+		n = &ast.ArithmeticOpExpr{Operator: "u", Lhs: node.(*ast.UnaryMinusOpExpr).Expr}
+	}
+	left, from := c.operand(n.Lhs), c.site(n.Lhs)
+	right, with := left, from
+	if binary {
+		right, with = c.operand(n.Rhs), c.site(n.Rhs)
+	}
+	operator := arithmetics[n.Operator]
+	return func(f *frame) operand {
 		x := left(f)
 		y := x
-		if !unary {
-			y = f.after(x, right)
-		}
-		a, ok := x.(float64)
-		b, too := y.(float64)
-		if ok && too {
-			return number(do(f.Run, a, b))
-		}
-		a, ok = f.toNumber(x)
-		if ok {
-			b, too = f.toNumber(y)
-			if too {
-				return number(do(f.Run, a, b))
+		if binary {
+			free := f.free
+			if !x.isNumber {
+				f.keep(x.other)
 			}
+			y = right(f)
+			f.free = free
 		}
-		if v, done := f.event(event, x, y); done {
-			return v
+		if x.isNumber && y.isNumber {
+			return operand{isNumber: true, number: operator.do(f.Run, x.number, y.number)}
 		}
-		if ok {
-			f.blame("perform arithmetic on", y, with)
-		}
-		f.blame("perform arithmetic on", x, from)
-		return nil
+		return unboxed(f.coerce(operator, x.boxed(), y.boxed(), from, with))
 	}
+}
+
+// coerce applies an operator to values of which at least one is no number.
+func (f *frame) coerce(operator *arithmetic, x, y Value, from, with *site) Value {
+	a, ok := f.toNumber(x)
+	if ok {
+		if b, too := f.toNumber(y); too {
+			return number(operator.do(f.Run, a, b))
+		}
+	}
+	if v, done := f.event(operator.event, x, y); done {
+		return v
+	}
+	if ok {
+		f.blame("perform arithmetic on", y, with)
+	}
+	f.blame("perform arithmetic on", x, from)
+	return nil
 }
 
 // concatenation joins a whole chain of ".." at once.
