@@ -189,12 +189,8 @@ func trimList(c *call) error {
 	if l != nil {
 		from, to := window(first, last, l.len())
 		c.payForRemoval(l, l.len()-to+from)
-		for range l.len() - to {
-			l.pop(true)
-		}
-		for range from {
-			l.pop(false)
-		}
+		l.drop(true, l.len()-to)
+		l.drop(false, from)
 	}
 	c.out.Simple("OK")
 	return nil
@@ -269,9 +265,12 @@ func popElements(c *call) error {
 		c.changedIf(n > 0)
 		c.payForRemoval(l, n)
 		c.out.Array(n)
-		for range n {
-			l.popTo(&c.out, fromEnd)
-		}
+		from, to := l.end(fromEnd, n)
+		l.visit(from, to, fromEnd, func(text string) bool {
+			c.out.Text(text)
+			return true
+		})
+		l.drop(fromEnd, n)
 	default:
 		l.popTo(&c.out, fromEnd)
 	}

@@ -245,9 +245,7 @@ func removeRange(c *call) error {
 		if from == to {
 			c.unchanged()
 		}
-	}
-	for range to - from {
-		z.remove(z.at(from).member)
+		z.cut(from, to)
 	}
 	c.out.Int(int64(to - from))
 	return nil

@@ -165,6 +165,40 @@ func (l *list) take(place int) (text string) {
 	return text
 }
 
+// drop removes the last n elements, or the first.
+func (l *list) drop(atEnd bool, n int) {
+	if l.elements == nil {
+		for range n {
+			l.pop(atEnd)
+		}
+		return
+	}
+	from, to := l.end(atEnd, n)
+	if kept := l.len() - n; kept < n {
+		l.bytes = l.bytesOf(l.end(!atEnd, kept))
+	} else {
+		l.bytes -= l.bytesOf(from, to)
+	}
+	cut(l.elements, from, to)
+}
+
+// end returns the indexes [from, to) of the last n elements, or of the first.
+func (l *list) end(atEnd bool, n int) (from, to int) {
+	if atEnd {
+		return l.len() - n, l.len()
+	}
+	return 0, n
+}
+
+// bytesOf returns the total length of the elements at the indexes [from, to).
+func (l *list) bytesOf(from, to int) (bytes int) {
+	visit(l.elements, from, to, false, func(e element) bool {
+		bytes += len(e.text)
+		return true
+	})
+	return bytes
+}
+
 // pop removes the last element, or the first.
 func (l *list) pop(atEnd bool) string {
 	if atEnd {

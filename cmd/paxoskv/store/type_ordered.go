@@ -4,8 +4,12 @@ import "github.com/tidwall/btree"
 
 // Large lists and sorted sets are B-trees that can be indexed by position.
 
+// treeDegree is half the library's default. A script or a transaction copies the nodes on the path
+// to each change, and smaller nodes make that cheaper.
+const treeDegree = 16
+
 func newOrdered[T any](less func(a, b T) bool) *btree.BTreeG[T] {
-	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
+	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: treeDegree})
 }
 
 // visit calls fn for the elements at indexes [from, to), backwards if reversed, until fn returns
@@ -26,6 +30,16 @@ func visit[T any](tree *btree.BTreeG[T], from, to int, reversed bool, fn func(T)
 		first, _ := tree.GetAt(from)
 		tree.Ascend(first, count)
 	}
+}
+
+// cut removes the elements at indexes [from, to). It drops whole subtrees.
+func cut[T any](tree *btree.BTreeG[T], from, to int) {
+	if from >= to {
+		return
+	}
+	first, _ := tree.GetAt(from)
+	last, _ := tree.GetAt(to - 1)
+	tree.DeleteRange(first, last, &btree.DeleteRangeOptions{NoReturn: true, MaxInclusive: true})
 }
 
 // window is like span for collections. Unlike for strings, the range is empty if last is before the

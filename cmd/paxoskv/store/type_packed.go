@@ -84,12 +84,22 @@ func (s *small) set(i int, text string) {
 	if growth := len(text) - (to - from); growth != 0 {
 		resized := slices.Grow(*s, max(growth, 0))[:len(*s)+growth]
 		copy(resized[to+growth:], (*s)[to:])
-		for j, n := i+1, resized.word(0); j <= n; j++ {
-			resized.setWord(j, resized.word(j)+growth)
-		}
+		resized.moveEnds(i, growth)
 		*s = resized
 	}
 	copy((*s)[from:], text)
+}
+
+// moveEnds adds to the ends of the strings from index i on, four at a time. No sum leaves its word.
+func (s small) moveEnds(i, by int) {
+	ends := s[2+2*i : 2+2*s.word(0)]
+	four := uint64(by) * 0x0001_0001_0001_0001
+	for ; len(ends) >= 8; ends = ends[8:] {
+		binary.LittleEndian.PutUint64(ends, binary.LittleEndian.Uint64(ends)+four)
+	}
+	for ; len(ends) > 0; ends = ends[2:] {
+		ends.setWord(0, ends.word(0)+by)
+	}
 }
 
 // insert inserts a string before index i.

@@ -135,10 +135,10 @@ func (z *zset) unrank(place int) {
 
 // shiftPlaces follows the members of scores that have moved, from an index on.
 func (z *zset) shiftPlaces(from, by int) {
-	for rank, place := range z.ranks {
-		if int(place) >= from {
-			z.ranks[rank] = byte(int(place) + by)
-		}
+	ranks := z.ranks
+	for rank, place := range ranks {
+		moved := (from - 1 - int(place)) >> 63 // all ones or none: a branch would be mispredicted
+		ranks[rank] = place + byte(by&moved)
 	}
 }
 
@@ -157,6 +157,22 @@ func (z *zset) remove(member string) bool {
 		}
 	}
 	return removed
+}
+
+// cut removes the members with the ranks [from, to).
+func (z *zset) cut(from, to int) {
+	if z.order == nil {
+		for range to - from {
+			z.remove(z.at(from).member)
+		}
+		return
+	}
+	z.visit(from, to, false, func(s scored) bool {
+		z.scores.remove(s.member)
+		z.bytes -= len(s.member)
+		return true
+	})
+	cut(z.order, from, to)
 }
 
 // popTo removes the member with the highest or the lowest score, and writes both.
