@@ -76,7 +76,7 @@ func (i *importer) isSized() bool { return i.limit > 0 && i.level >= feature.Siz
 const restoreCopies = 3
 
 // checkBudget fails in the validation pass if the store's memory budget would refuse a key, which
-// has been weighed. payload is the size of its first RESTORE.
+// has been weighed. payload is the size of its first part.
 func (i *importer) checkBudget(k *rdb.Key, payload int) error {
 	if !i.checking || !i.isSized() {
 		return nil

@@ -71,18 +71,35 @@ func (i *importer) put(k *rdb.Key) error {
 	}
 	i.warnOfHyperLogLog(k, string(k.Text[:min(len(k.Text), hyperLogLogHeader)]))
 	first, more := split(k.Name, k.Value)
-	restore := []string{"RESTORE", k.Name, "0", string(rdb.Dump(&first)), "REPLACE", "ABSTTL"}
-	if err := i.checkBudget(k, len(restore[3])); err != nil {
+	payload := first.Text
+	if k.Kind != "string" {
+		payload = rdb.Dump(&first)
+	}
+	if err := i.checkBudget(k, len(payload)); err != nil {
 		return i.skipKey(k, err)
 	}
+	deadline := "0"
 	switch {
 	case k.Deadline == 0:
 	case len(more) == 0:
-		restore[2] = i.deadline(k.Deadline)
+		deadline = i.deadline(k.Deadline)
 	default: // set it last, or the key might expire between two commands
 		more = append(more, []string{"PEXPIREAT", k.Name, i.deadline(k.Deadline)})
 	}
-	return i.add(origin{"RESTORE", k.Database, k.Name}, append([][]string{restore}, more...)...)
+	create := creation(k, string(payload), deadline)
+	return i.add(origin{create[0], k.Database, k.Name}, append([][]string{create}, more...)...)
+}
+
+// creation returns the command that replaces a key. A deadline of "0" is none. A string needs no
+// RESTORE, which costs both sides an encoding and a checksum.
+func creation(k *rdb.Key, payload, deadline string) []string {
+	switch {
+	case k.Kind != "string":
+		return []string{"RESTORE", k.Name, deadline, payload, "REPLACE", "ABSTTL"}
+	case deadline == "0":
+		return []string{"SET", k.Name, payload}
+	}
+	return []string{"SET", k.Name, payload, "PXAT", deadline}
 }
 
 // hyperLogLogHeader is the size of "HYLL", an encoding of 0 or 1, padding and a cached count.

@@ -28,6 +28,7 @@ type decoder struct {
 	parse    func(score string)
 
 	offset      int64
+	summing     bool // sum is needed: a payload's checksum is checked in advance
 	sum         uint64
 	err         error
 	unsupported string // the Unsupported feature of the current value, if any
@@ -69,7 +70,10 @@ func (d *decoder) spend(n uint64) bool {
 func (d *decoder) fill(b []byte) {
 	if d.ok() {
 		n, err := io.ReadFull(d.in, b)
-		d.offset, d.sum = d.offset+int64(n), checksum(d.sum, b[:n])
+		d.offset += int64(n)
+		if d.summing {
+			d.sum = checksum(d.sum, b[:n])
+		}
 		d.err = err
 		if err == io.EOF || err == io.ErrUnexpectedEOF {
 			d.err = ErrCutOff
@@ -172,8 +176,8 @@ func (d *decoder) expand(in []byte, size uint64) []byte {
 		}
 		from := len(out) - (control&31<<8 | int(p.byte())) - 1
 		if d.expect(from >= 0 && uint64(len(out)+length) <= size, wrong) {
-			for i := range length { // the two may overlap
-				out = append(out, out[from+i])
+			for end := len(out) + length; len(out) < end; { // the two may overlap
+				out = append(out, out[from:min(len(out), from+end-len(out))]...)
 			}
 		}
 	}

@@ -15,6 +15,7 @@ package rdb
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"hash/crc64"
 	"iter"
@@ -154,7 +155,28 @@ const (
 	opEnd        = 255
 )
 
-var jones = crc64.MakeTable(0x95ac9329ac4bc9b5)
+// jones has the CRC of each byte followed by 0 to 7 zeros. For this polynomial, crc64.Update takes
+// one byte at a time, or builds these tables anew in each call.
+var jones = func() (tables [8]crc64.Table) {
+	tables[0] = *crc64.MakeTable(0x95ac9329ac4bc9b5)
+	for zeros := 1; zeros < len(tables); zeros++ {
+		for b, sum := range &tables[zeros-1] {
+			tables[zeros][b] = tables[0][byte(sum)] ^ sum>>8
+		}
+	}
+	return tables
+}()
 
-// checksum continues a CRC-64 with the Jones polynomial. Go inverts the sum, and Redis does not.
-func checksum(sum uint64, b []byte) uint64 { return ^crc64.Update(^sum, jones, b) }
+// checksum continues Redis's CRC-64, which has the Jones polynomial and is not inverted.
+func checksum(sum uint64, b []byte) uint64 {
+	for ; len(b) >= 8; b = b[8:] {
+		sum ^= binary.LittleEndian.Uint64(b)
+		sum = jones[7][byte(sum)] ^ jones[6][byte(sum>>8)] ^ jones[5][byte(sum>>16)] ^
+			jones[4][byte(sum>>24)] ^ jones[3][byte(sum>>32)] ^ jones[2][byte(sum>>40)] ^
+			jones[1][byte(sum>>48)] ^ jones[0][byte(sum>>56)]
+	}
+	for _, next := range b {
+		sum = jones[0][byte(sum)^next] ^ sum>>8
+	}
+	return sum
+}

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc64"
 	"io"
 	"math"
 	"math/rand/v2"
@@ -84,6 +85,19 @@ func TestWithRedis(t *testing.T) {
 				[]string{"RESTORE", k.Name, fmt.Sprint(k.Deadline), string(Dump(&v)), "ABSTTL"})
 		}
 		to.Has(want, "active-time")
+	}
+}
+
+func TestChecksum(t *testing.T) {
+	text := []byte(strings.Repeat("123456789", 5))
+	if sum := checksum(0, text[:9]); sum != 0xe9c6d914c4b8d9ca { // from Redis's crc64.c
+		t.Errorf("got %#x", sum)
+	}
+	for cut := range text {
+		got := checksum(checksum(0, text[:cut]), text[cut:])
+		if want := ^crc64.Update(math.MaxUint64, &jones[0], text); got != want {
+			t.Errorf("continued at byte %d: %#x, want %#x", cut, got, want)
+		}
 	}
 }
 

@@ -30,7 +30,7 @@ func Begins(first []byte) bool {
 
 // NewReader reads the header of a file of any version.
 func NewReader(in io.Reader) (*Reader, error) {
-	r := &Reader{d: decoder{in: in, importing: true}}
+	r := &Reader{d: decoder{in: in, importing: true, summing: true}}
 	header := r.d.fixed(9)
 	if !r.d.ok() {
 		return nil, r.d.err
