@@ -23,7 +23,8 @@ func TestDecode(t *testing.T) {
 }
 
 func TestLimit(t *testing.T) {
-	if _, err := Read("/dev/zero"); err == nil || !strings.Contains(err.Error(), "more than 16 MiB") {
+	_, err := Read("/dev/zero")
+	if err == nil || !strings.Contains(err.Error(), "more than 16 MiB") {
 		t.Errorf("an endless file: %v", err)
 	}
 	if text, err := ReadAll(strings.NewReader("1234"), "it", 4); err != nil || len(text) != 4 {

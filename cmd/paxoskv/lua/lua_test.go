@@ -59,6 +59,15 @@ func show(run *Run, v Value) string {
 // and an error.
 func TestScripts(t *testing.T) { atLevels(t, testScripts) }
 
+// Only the result of a whole arithmetic expression is allocated.
+func TestArithmeticAllocatesOnce(t *testing.T) {
+	const script = "local x = 0.5 for i = 1, 1000 do x = -(x * 0.25 + i / 3 - 0.125) % 7.5 end"
+	env := NewEnvironment()
+	if n := testing.AllocsPerRun(1, func() { do(env, new(Run), script) }); n > 1500 {
+		t.Errorf("1000 rounds allocate %v times", n)
+	}
+}
+
 // atLevels runs a test at the first and at the latest level.
 func atLevels(t *testing.T, test func(t *testing.T, level uint32)) {
 	for _, level := range []uint32{0, feature.Highest} {

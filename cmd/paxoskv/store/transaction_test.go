@@ -41,7 +41,7 @@ func TestTransactionsInBurst(t *testing.T) {
 		nested(nil, "SETRANGE b 2000000 x", "INCR a"), words("INCR a"))
 }
 
-// A transaction that an older replica could not apply has no effect on any. Nor has a malformed one.
+// A transaction that an older replica could not apply has no effect, nor has a malformed one.
 func TestTransactionsThatDoNotRun(t *testing.T) {
 	good := nested(nil, "SET a 1")
 	for level, all := range map[uint32][][][]byte{

@@ -71,7 +71,7 @@ func TestRangesOfLongCollections(t *testing.T) {
 		}
 		for _, read := range []string{"LRANGE l 0 -1", "ZRANGE z 0 -1", "ZSCAN z 0 COUNT 9999"} {
 			if a.do(read) != b.do(read) || a.Bytes() != b.Bytes() {
-				t.Errorf("after %s, %s differs, or %d bytes from %d", whole, read, a.Bytes(), b.Bytes())
+				t.Errorf("%s: %s differs, or %d bytes from %d", whole, read, a.Bytes(), b.Bytes())
 			}
 		}
 	}
