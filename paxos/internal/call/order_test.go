@@ -88,6 +88,23 @@ func TestGapCostsOneRepetition(t *testing.T) {
 	}
 }
 
+// The same holds if the caller gets those answers one by one, and sends between two of them.
+func TestLateAnswersToAGapCostNothing(t *testing.T) {
+	r, c := newStream(t)
+	calls := r.offer(c, 200)
+	r.loseFirst(t, false)
+	r.run(1)
+	answers := r.flying
+	r.flying = nil
+	for _, p := range answers {
+		r.arrive(p)
+		c.Step(r.now)
+	}
+	if requests := r.checkOrder(t, calls); len(answers) < 10 || requests > 2*len(calls) {
+		t.Errorf("%d answers cost %d requests", len(answers), requests)
+	}
+}
+
 // The window shrinks with each gap, so a path that loses much does not carry mostly repetitions.
 func TestGapsShrinkTheWindow(t *testing.T) {
 	r, c := newStream(t)
