@@ -23,7 +23,7 @@ type Scenario struct {
 
 	x      string // as bench.Scenario.X
 	rounds int    // 0: defaultRounds
-	// its points compare layouts, whatever the options say
+	// its points choose their layouts, whatever the options say
 	layouts  bool
 	rows     bool // see HasRows
 	shuffles bool // each round has an order of its own

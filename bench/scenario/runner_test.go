@@ -73,15 +73,17 @@ func TestFailures(t *testing.T) {
 	}
 }
 
-// A scenario either compares layouts, or all its clusters are in the one that was asked for.
+// A scenario either chooses its layouts, or all its clusters are in the one that was asked for.
 func TestLayout(t *testing.T) {
-	o := &Options{Layout: rig.LayoutReplicas}
 	for _, s := range All() {
 		if !s.HasClusters() {
 			continue
 		}
-		others := slices.ContainsFunc(s.points(o),
-			func(p *point) bool { return p.trial.Layout != o.Layout })
+		others := false
+		for _, layout := range []string{rig.LayoutReplicas, rig.LayoutPacked} {
+			others = others || slices.ContainsFunc(s.points(&Options{Layout: layout}),
+				func(p *point) bool { return p.trial.Layout != layout })
+		}
 		if others == s.HasLayout() {
 			t.Errorf("%s: has --layout %v, and clusters in other layouts %v", s.Name,
 				s.HasLayout(), others)
