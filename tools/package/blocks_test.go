@@ -16,7 +16,7 @@ type block struct {
 	heading    string // the nearest one above, without the signs
 	isIndented bool   // as commands are; otherwise it is fenced
 	language   string // of its fence
-	file       string // NAME, if the block follows "Write `NAME`:"
+	file       string // NAME, if the block follows "Write `NAME`:" or "Change `NAME`:"
 	text       string // without the indentation
 }
 
@@ -27,7 +27,7 @@ func (b block) String() string {
 
 var (
 	blockOrHeading = regexp.MustCompile("(?m)^#+ (.*)$" +
-		"|(?:Write `([^`]+)`:\n\n)?^ *```(\\w*)\n((?s:.*?))^ *```$" +
+		"|(?:(?:Write|Change) `([^`]+)`:\n\n)?^ *```(\\w*)\n((?s:.*?))^ *```$" +
 		"|^\n((?:    .*\n)+)")
 	indentation = regexp.MustCompile(`(?m)^ +`)
 )

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -12,6 +13,9 @@ import (
 const (
 	libraryPage  = "../../docs/library.md"
 	fastPathPage = "../../docs/fast-path.md"
+
+	relayPort = "6380"             // in the guides
+	python    = "/usr/bin/python3" // the one that finds Debian's modules
 )
 
 // A libraryGuide is the result of following a guide of the library, block by block.
@@ -32,8 +36,10 @@ func followLibrary(t *testing.T, page string, port int) *libraryGuide {
 	for _, b := range readBlocks(t, page) {
 		switch {
 		case b.isException():
+		case b.language == "diff":
+			write(b.file, applyDiff(t, g.files[b.file], b.text))
 		case b.file != "":
-			write(b.file, b.text)
+			write(b.file, strings.ReplaceAll(b.text, relayPort, fmt.Sprint(port+6)))
 			if strings.HasSuffix(b.file, "_test.go") && g.files["main.go"] != "" {
 				g.script += "go test\n"
 			}
@@ -41,9 +47,6 @@ func followLibrary(t *testing.T, page string, port int) *libraryGuide {
 			// TestLongGuidesOverAFXDP runs these lines on four machines.
 		case b.isIndented:
 			g.script += checkedCommands(b.text, port)
-		case b.language == "diff":
-			write("main.go", applyDiff(t, g.files["main.go"], b.text))
-			g.script += "go build\n"
 		case b.heading == "Health checks and metrics":
 			listen := fmt.Sprintf(`"127.0.0.1:", %d`, port+4)
 			lines := replaceOnce(t, b.text, `":", 9464`, listen)
@@ -78,6 +81,11 @@ func checkedCommands(text string, port int) string {
 		" && wait", "; wait; replicas=",
 		" && ", "; ",
 		"9465", fmt.Sprint(port + 5),
+		".txt &", `.txt & replicas+=" $!"`, // so does a follower
+		"python3", fmt.Sprintf("until (: </dev/tcp/127.0.0.1/%d); do sleep 1; done; %s", port+6,
+			python),
+		relayPort, fmt.Sprint(port + 6),
+		"fills", fmt.Sprint("fills", port, "-"), // other tests share /dev/shm
 	}
 	for i := range 4 {
 		words = append(words, fmt.Sprint(7471+i), fmt.Sprint(port+i))
@@ -121,5 +129,9 @@ func guideScript(t *testing.T) string {
 		checkedCommands(strings.Join(install, "\n"), port) + "\ncd ..\npaxoskv --version\n" +
 		"top=$PWD\n" + followLibrary(t, libraryPage, port).script +
 		"cd $top\n" + followLibrary(t, fastPathPage, port).script
+	if err := exec.Command(python, "-c", "import redis").Run(); err != nil {
+		script = regexp.MustCompile(`(?m)^.*python\.txt.*$`).ReplaceAllString(script, "")
+		t.Cleanup(func() { t.Skip("the follower in Python needs python3-redis: ", err) })
+	}
 	return strings.ReplaceAll(script, "HOST/PATH", "git.invalid/wirepaxos")
 }
