@@ -29,6 +29,12 @@ const asProgram = "SEQUENCER_TEST_MAIN"
 const deadline = 3 * time.Minute
 
 func TestMain(m *testing.M) {
+	if os.Getenv(asStamper) != "" {
+		runStamper()
+	}
+	if os.Getenv(asFollowers) != "" {
+		runFollowers(os.Args[1], os.Args[2], os.Args[3])
+	}
 	if os.Getenv(asProgram) != "" {
 		if os.Getenv(withLoss) != "" {
 			go func() {
