@@ -190,9 +190,10 @@ func (v *view) outage() (text string, final bool) {
 		return fmt.Sprintf("node %d leads, but has got no value chosen for seconds: %s", v.leader,
 			askThere), false
 	case v.quorum && v.leader == 0 && doubtful != 0 && v.working(v.voters) != v.voters:
-		return fmt.Sprintf("a quorum runs, but waits for one more voter, since the last write of "+
-			"node %d is torn: start a missing voter with its disk. If those disks are lost for "+
-			`good, see "A doubtful last write" in the runbook`, doubtful.Least()), true
+		return fmt.Sprintf("a quorum runs, but waits for one more voter, since the log of node "+
+			"%d is torn or was restored, and may lack answered writes: start a missing voter with "+
+			"its disk. If those disks are lost for good, "+
+			`see "A doubtful last write" in the runbook`, doubtful.Least()), true
 	}
 	return "", false
 }
