@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"fmt"
+	"strings"
 )
 
 // recoveredEnding is the extension of a copy of the cluster file. A node has it if a disaster
@@ -21,6 +22,32 @@ func (s *State) KeepRecovered(f *File) error {
 		return nil
 	}
 	return s.replaceFile(recoveredEnding, writes(text))
+}
+
+// endsEnding is the extension of an empty file of a recovered cluster that has no pin. It names the
+// old cluster, whose file may come back, as by configuration management (PROTOCOL.md, N8).
+const endsEnding = "ends-%016x"
+
+// MarkEnded durably records that a disaster recovery has made the cluster of s of an old one.
+func (s *State) MarkEnded(old uint64) error {
+	return s.ensureEmpty(fmt.Sprintf(endsEnding, old))
+}
+
+// CheckNotEnded returns an error if a disaster recovery in the directory has ended the cluster of f.
+func (s *State) CheckNotEnded(f *File) error {
+	names, _ := s.list() // the roles report a directory that cannot be read
+	for _, name := range names {
+		base, isEnded := strings.CutSuffix(name, "."+fmt.Sprintf(endsEnding, f.Cluster))
+		if !isEnded {
+			continue
+		}
+		successor, _, _ := strings.Cut(base, "-")
+		return fmt.Errorf("%s names cluster 0x%016x, which a disaster recovery has ended: start "+
+			"with the new file, of which %s is a copy. To give up all writes since the recovery "+
+			"instead, move the files %s-* out of the directory on every node", f.Name, f.Cluster,
+			s.sibling(base).path(recoveredEnding), successor)
+	}
+	return nil
 }
 
 // RecoveredCopy is a copy that KeepRecovered has written.

@@ -35,6 +35,7 @@ const MaxRound = 1 << 48
 //	c9f3c…-g1-n3.log-7    a segment of a log (package wal)
 //	c9f3c…-g1-n3.claimed  the cluster is a second one, and the node serves nothing (package node)
 //	c9f3c…-g1-n3.recovered the file of a cluster that a disaster recovery has made (recovered.go)
+//	c9f3c…-g1-n3.ends-ID  empty; that recovery has ended the cluster ID
 //	c9f3c…-g1-n3.yielded  the directory is a copy, and the node serves nothing (package node)
 //	82ab0….identity       a right to vote that no record has taken yet (identity.go)
 //	founded.*             the bootstrap state of node.Found (founded.go)

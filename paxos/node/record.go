@@ -21,6 +21,9 @@ func (n *Node) prepareRecords(c *Config, states []*cluster.State) error {
 		if s == nil {
 			continue
 		}
+		if err := s.CheckNotEnded(f); err != nil {
+			return fmt.Errorf("node %d: %w", c.Nodes[i], err)
+		}
 		err := s.Repair(f, func(format string, args ...any) {
 			c.warnf("node %d: %s", c.Nodes[i], fmt.Sprintf(format, args...))
 		})

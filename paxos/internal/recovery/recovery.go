@@ -156,11 +156,15 @@ func (d *StateDirs) BeginAnew(f *cluster.File, id uint64, output io.Writer) (his
 	return histories, nil
 }
 
-// keepRecovered gives the new files of each learner a copy of the new cluster's file.
+// keepRecovered gives the new files of each learner a copy of the new cluster's file. It keeps the
+// old cluster from starting beside them.
 func keepRecovered(groups []*groupRecovery, next *cluster.File) error {
 	for i, view := range next.Split() {
 		for _, s := range groups[i].made {
 			if err := s.KeepRecovered(view); err != nil {
+				return err
+			}
+			if err := s.MarkEnded(groups[i].old.Cluster); err != nil {
 				return err
 			}
 		}
