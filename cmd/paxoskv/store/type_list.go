@@ -167,7 +167,7 @@ func (l *list) take(place int) (text string) {
 
 // drop removes the last n elements, or the first.
 func (l *list) drop(atEnd bool, n int) {
-	if l.elements == nil {
+	if l.elements == nil || n < minCut { // as when a capped list grows
 		for range n {
 			l.pop(atEnd)
 		}

@@ -4,12 +4,8 @@ import "github.com/tidwall/btree"
 
 // Large lists and sorted sets are B-trees that can be indexed by position.
 
-// treeDegree is half the library's default. A script or a transaction copies the nodes on the path
-// to each change, and smaller nodes make that cheaper.
-const treeDegree = 16
-
 func newOrdered[T any](less func(a, b T) bool) *btree.BTreeG[T] {
-	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: treeDegree})
+	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
 }
 
 // visit calls fn for the elements at indexes [from, to), backwards if reversed, until fn returns
@@ -31,6 +27,9 @@ func visit[T any](tree *btree.BTreeG[T], from, to int, reversed bool, fn func(T)
 		tree.Ascend(first, count)
 	}
 }
+
+// minCut is the number of elements from which cut is faster than removing them one by one.
+const minCut = 16
 
 // cut removes the elements at indexes [from, to). It drops whole subtrees.
 func cut[T any](tree *btree.BTreeG[T], from, to int) {

@@ -161,7 +161,7 @@ func (z *zset) remove(member string) bool {
 
 // cut removes the members with the ranks [from, to).
 func (z *zset) cut(from, to int) {
-	if z.order == nil {
+	if z.order == nil || to-from < minCut {
 		for range to - from {
 			z.remove(z.at(from).member)
 		}
