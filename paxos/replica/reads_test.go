@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/link"
 )
 
@@ -31,6 +32,7 @@ func newFeedReads() *feedReads {
 	f.retry = 10e6
 	f.prompt, f.queue.prompt = func() {}, func() { panic("the loop would wait for a lock") }
 	f.applier.init(&journal{}, f.queue)
+	f.applier.initEvents(cluster.New())
 	return f
 }
 
