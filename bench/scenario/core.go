@@ -100,7 +100,8 @@ func (o *CoreOptions) points() (points []core.Point, err error) {
 	}
 	for _, size := range o.Sizes {
 		for _, key := range keys {
-			p := core.Point{Size: size, Key: key, Log: o.Log, Outstanding: o.Outstanding, MTU: o.MTU}
+			p := core.Point{Size: size, Key: key, Log: o.Log, Outstanding: o.Outstanding,
+				MTU: o.MTU}
 			if err := p.Check(); err != nil {
 				return nil, err
 			}

@@ -33,7 +33,7 @@ func (s *State) MarkEnded(old uint64) error {
 	return s.ensureEmpty(fmt.Sprintf(endsEnding, old))
 }
 
-// CheckNotEnded returns an error if a disaster recovery in the directory has ended the cluster of f.
+// CheckNotEnded returns an error if a disaster recovery in the directory has ended f's cluster.
 func (s *State) CheckNotEnded(f *File) error {
 	names, _ := s.list() // the roles report a directory that cannot be read
 	for _, name := range names {

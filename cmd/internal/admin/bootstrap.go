@@ -95,8 +95,8 @@ func awaitBootstrap(socket string, b control.Bootstrap) (err error) {
 	}
 	switch {
 	case b.State == control.BootstrapForbidden:
-		return control.Failed("this node runs with --no-bootstrap, or with the variable that ends " +
-			"in _NO_BOOTSTRAP: for a new cluster, restart all listed nodes without it")
+		return control.Failed("this node runs with --no-bootstrap, or with the variable that " +
+			"ends in _NO_BOOTSTRAP: for a new cluster, restart all listed nodes without it")
 	case b.State == control.BootstrapBegan:
 		fmt.Fprintln(stdout, "a new cluster has begun")
 	case b.Text != "":
