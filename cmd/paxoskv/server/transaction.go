@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"strings"
 
 	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/cmd/paxoskv/store"
@@ -149,6 +150,14 @@ func exec(c *conn, _ [][]byte) error {
 		c.reply(func() { err = c.execAlone(t, &r) })
 	}
 	return err
+}
+
+// abortExec discards the transaction of an EXEC that was refused, and returns the reply.
+func (c *conn) abortExec(refusal error) error {
+	c.transaction = nil
+	c.watches = nil
+	return redisError("EXECABORT Transaction discarded because of: " +
+		strings.TrimPrefix(refusal.Error(), "ERR "))
 }
 
 // mayJoinBurst reports whether a transaction, whose own request would be r, can share that of its

@@ -34,6 +34,14 @@ func TestTransactions(t *testing.T) {
 		CLIENT FOO => -ERR unknown subcommand…
 		EXEC => -EXECABORT Transaction discarded because of previous errors.
 		MULTI => +OK
+		WATCH => -ERR wrong number of arguments for 'watch' command
+		SET a 5 => +QUEUED
+		EXEC => -EXECABORT Transaction discarded because of previous errors.
+		MULTI => +OK
+		SET a 5 => +QUEUED
+		EXEC x => -EXECABORT Transaction discarded because of: wrong number of arguments…
+		EXEC => -ERR EXEC without MULTI
+		MULTI => +OK
 		SET a 5 => +QUEUED
 		DISCARD => +OK
 		GET a => $1 2
