@@ -28,7 +28,7 @@ func AskProcesses(sockets []string, group uint16) []ProcessAnswer {
 		asking.Go(func() {
 			all, err := AskAll[*Status](socket, ForGroup("status", group))
 			if err != nil {
-				answers[i] = []ProcessAnswer{{Socket: socket, Error: err.Error()}}
+				answers[i] = []ProcessAnswer{{Socket: socket, Error: printable.Line(err.Error())}}
 				return
 			}
 			printable.Fields(&all)
