@@ -22,7 +22,7 @@ func groupNodeFlags(c *cobra.Command) {
 // groupRunFlags groups the flags of a command that builds a cluster of its own and runs it.
 func groupRunFlags(c *cobra.Command, common string) {
 	usage.GroupFlags(c, "Common", common)
-	usage.GroupFlags(c, "What to run", "only rows points setups peers aims open binary")
+	usage.GroupFlags(c, "What to run", "only rows seed points setups peers aims open binary")
 	usage.GroupFlags(c, "Load", "clients outstanding size rate arrivals values keys steps")
 	usage.GroupFlags(c, "Measurement", "quick rounds duration warmup ready floor stages")
 	usage.GroupFlags(c, "Cluster", `layout acceptors proposers learners spares groups storage
