@@ -95,8 +95,8 @@ func TestRing(t *testing.T) {
 		t.Errorf("the replica's status is %d", status)
 	}
 	status, _, told = runProgram(t, "tail", ring)
-	if want := fmt.Sprintf("wirepaxos: ring %q does not exist: start a learner with --ring %[1]s\n",
-		ring); status != 2 || told != want {
+	if want := fmt.Sprintf("wirepaxos: ring %q does not exist: start a learner with --ring %[1]s"+
+		", or a replica with that name in Config.Events\n", ring); status != 2 || told != want {
 		t.Errorf("tail without a learner: status %d, %q", status, told)
 	}
 }

@@ -272,6 +272,28 @@ func TestBlockedReads(t *testing.T) {
 	}
 }
 
+// A relay that stops does not answer a blocked read, since a null would pass for a timeout.
+func TestStopAnswersNoBlockedRead(t *testing.T) {
+	r, err := Open(Config{Dir: newLearner(t).dir, Ring: "test", Listen: ":0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- r.Run(ctx) }()
+	c := dial(t, r)
+	c.send("PING")
+	c.send("XREAD", "BLOCK", "0", "STREAMS", "log", "$")
+	c.reply()
+	stop()
+	if line, _ := c.input.ReadString('\n'); line != "" {
+		t.Errorf("the client got %q", line)
+	}
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+}
+
 // What arrives between a read and the wait after it ends the wait.
 func TestWaitLooksAgain(t *testing.T) {
 	r := newRelay(t, newLearner(t))

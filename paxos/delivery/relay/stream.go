@@ -148,6 +148,9 @@ func (c *connection) xread(args []string) {
 		if f.count > 0 {
 			break
 		}
+		if q.block >= 0 && c.relay.ctx.Err() != nil { // a null would pass for a timeout
+			return
+		}
 		if q.block < 0 || ctx.Err() != nil || c.Flush() != nil { // flush replies before blocking
 			c.null()
 			return
