@@ -19,11 +19,12 @@ import (
 
 // exactFunctions of package math give the same result on every CPU.
 var exactFunctions = strings.Fields(`Abs Ceil Copysign Float32frombits Float64bits Float64frombits
-	Floor Frexp Inf IsInf IsNaN Ldexp Max Min Mod Modf NaN RoundToEven Signbit Sqrt Trunc`)
+	Floor FMA Frexp Inf IsInf IsNaN Ldexp Max Min Mod Modf NaN RoundToEven Signbit Sqrt Trunc`)
 
 // truncating are the declarations that may convert floats to integers. Each knows the range:
 // outside of it, and for NaN, the result depends on the CPU.
 var truncating = strings.Fields(`store.onlyInScripts store.parseTimeout libm.exp libm.power
+	libm.estimateExp libm.estimateLog libm.estimateLowAngle libm.estimateSin
 	lua.ToInt lua.arrayIndex lua.arraySize lua.bits lua.formatNumber lua.number lua.structUnpack`)
 
 // TestFloatsArePortable reads the code that applies log entries. It looks for floating point whose

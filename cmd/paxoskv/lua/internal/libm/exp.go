@@ -40,7 +40,7 @@ func Exp(x float64) float64 {
 // quickExp returns e^x if its estimate is good enough. xError bounds the relative error of x.
 func quickExp(x wide, xError float64) (e float64, ok bool) {
 	size := math.Abs(x.hi)
-	if size > maxExp {
+	if size > maxExp || math.IsNaN(size) {
 		return 0, false
 	}
 	m, k := estimateExp(x)
