@@ -54,8 +54,9 @@ func TestLongDiskBlocks(t *testing.T) {
 		return unless(sick.sizeOf("*.checkpoint") > 0, "no")
 	})
 	errnos := strings.Fields("ENODATA EILSEQ EIO EREMOTEIO EBADMSG EUCLEAN")
-	for i, pattern := range []string{segments, "*.checkpoint", "*.learner-loss", "*.end",
-		"*.state-1", "*.state-2", "c*.lock", "founded.toml"} {
+	const beyondRepair = 2 // parity repairs the first bad checkpoint, and the second one is lost
+	for i, pattern := range []string{segments, "*.checkpoint", "*.checkpoint", "*.learner-loss",
+		"*.end", "*.state-1", "*.state-2", "c*.lock", "founded.toml"} {
 		s.check(s.voters)
 		s.stop(sick)
 		paths, err := filepath.Glob(filepath.Join(sick.dir, pattern))
@@ -63,7 +64,13 @@ func TestLongDiskBlocks(t *testing.T) {
 			t.Fatalf("no file is named %s: %s", pattern, disk.names())
 		}
 		s.say("%s has a bad block", paths[0])
-		disk.Do(fmt.Sprintf("spoil %s 0 %s", filepath.Base(paths[0]), errnos[i%len(errnos)]))
+		offsets := []int{0}
+		if i == beyondRepair {
+			offsets = []int{4096, 8192}
+		}
+		for _, at := range offsets {
+			disk.Do(fmt.Sprintf("spoil %s %d %s", filepath.Base(paths[0]), at, errnos[i%len(errnos)]))
+		}
 		s.start(sick)
 		s.heal()
 	}
