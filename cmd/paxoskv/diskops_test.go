@@ -68,8 +68,9 @@ func TestLongDiskBlocks(t *testing.T) {
 		if i == beyondRepair {
 			offsets = []int{4096, 8192}
 		}
+		name := filepath.Base(paths[0])
 		for _, at := range offsets {
-			disk.Do(fmt.Sprintf("spoil %s %d %s", filepath.Base(paths[0]), at, errnos[i%len(errnos)]))
+			disk.Do(fmt.Sprintf("spoil %s %d %s", name, at, errnos[i%len(errnos)]))
 		}
 		s.start(sick)
 		s.heal()
