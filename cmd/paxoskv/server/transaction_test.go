@@ -95,8 +95,12 @@ func TestWatchAgain(t *testing.T) {
 func TestWatchExpiry(t *testing.T) {
 	all := start(t, nil)
 	c := all.dial(0)
+	ttl := time.Millisecond
 	all.await(func() bool {
-		c.expect("SET a 1 PX 1 => +OK\nWATCH a => +OK\nMULTI => +OK\nGET b => +QUEUED")
+		ttl *= 2 // until the key outlives the WATCH
+		c.expect(fmt.Sprintf("SET a 1 PX %d => +OK\nWATCH a => +OK", ttl.Milliseconds()))
+		time.Sleep(ttl)
+		c.expect("MULTI => +OK\nGET b => +QUEUED")
 		return c.do("EXEC") == "*-1"
 	})
 }
