@@ -54,8 +54,6 @@ type Writer struct {
 type output struct {
 	file    *file
 	memory  memory
-	entries []entry
-	words   []uint64 // the ring of values
 	arrived bell
 	view    view
 
@@ -188,7 +186,6 @@ func (w *Writer) hold(path string, want layout) error {
 	}
 	w.file, w.memory = f, m
 	w.view = m.view(&want)
-	w.entries, w.words = w.view.entries, w.view.words
 	w.arrived = m[want.shared():].bell(atArrived)
 	if found {
 		w.resume()
@@ -207,7 +204,7 @@ func (w *Writer) resume() {
 }
 
 func (w *Writer) entry(position uint64) *entry {
-	return &w.entries[position&uint64(len(w.entries)-1)]
+	return &w.view.entries[position&uint64(len(w.view.entries)-1)]
 }
 
 // padded rounds a value's length up to whole 8-byte words.
@@ -247,9 +244,9 @@ func (w *Writer) append(d *paxos.Delivery) {
 	e.offset, e.length = w.end, uint32(len(d.Data))
 	e.instance, e.client, e.sequence = uint64(d.Instance), uint64(d.Client), d.Sequence
 	e.generation, e.node = d.Generation, uint32(d.Node)
-	at := int(w.end/8) & (len(w.words) - 1)
-	if n := copy(bytesOf(w.words[at:]), d.Data); n < len(d.Data) {
-		copy(bytesOf(w.words), d.Data[n:])
+	at := int(w.end/8) & (len(w.view.words) - 1)
+	if n := copy(bytesOf(w.view.words[at:]), d.Data); n < len(d.Data) {
+		copy(bytesOf(w.view.words), d.Data[n:])
 	}
 	w.end += padded(len(d.Data))
 	w.next++
@@ -261,7 +258,7 @@ func (w *Writer) append(d *paxos.Delivery) {
 // makeSpace drops old values until one of the given size fits. It drops many at once, so that most
 // values need no store to the cache line that all readers poll.
 func (w *Writer) makeSpace(bytes uint64) {
-	size, count := uint64(8*len(w.words)), uint64(len(w.entries))
+	size, count := uint64(8*len(w.view.words)), uint64(len(w.view.entries))
 	if w.next == w.oldest ||
 		w.next-w.oldest < count && w.end+bytes-w.entry(w.oldest).offset <= size {
 		return
