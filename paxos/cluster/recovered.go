@@ -36,8 +36,9 @@ func (s *State) MarkEnded(old uint64) error {
 // CheckNotEnded returns an error if a disaster recovery in the directory has ended f's cluster.
 func (s *State) CheckNotEnded(f *File) error {
 	names, _ := s.list() // the roles report a directory that cannot be read
+	suffix := "." + fmt.Sprintf(endsEnding, f.Cluster)
 	for _, name := range names {
-		base, isEnded := strings.CutSuffix(name, "."+fmt.Sprintf(endsEnding, f.Cluster))
+		base, isEnded := strings.CutSuffix(name, suffix)
 		if !isEnded {
 			continue
 		}
