@@ -86,8 +86,7 @@ const (
 
 var exceptions = []exception{
 	{"README.md", "make demo", "it runs these tests"},
-	{"README.md", "f, err := cluster.FromPeers", "it is an excerpt of the library's guide"},
-	{"README.md", "s, err := replica.DialStream", "it is an excerpt of the fast path's guide"},
+	{"README.md", "f, err := cluster.FromPeers", "it is an excerpt of the library's guides"},
 	{"getting-started.md", "make build", notYet},
 	{"getting-started.md", "redis-cli -p 7001", notYet},
 	{"library.md", "if command.Level >= 1", "it is an excerpt of no program"},
