@@ -10,14 +10,21 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// Runs with and without a log are made in turn, and the table has the aims.
-func TestLongBenchDurable(t *testing.T) {
-	tier.Long(t)
-	t.Parallel()
+// dirOnDisk is shortDir, but skips the test if that is in memory.
+func dirOnDisk(t *testing.T) string {
+	t.Helper()
 	dir := shortDir(t)
 	if cluster.Volatile(dir) {
 		t.Skipf("needs %s on a disk", dir)
 	}
+	return dir
+}
+
+// Runs with and without a log are made in turn, and the table has the aims.
+func TestLongBenchDurable(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	dir := dirOnDisk(t)
 	s, stdout := benched(t, append([]string{"durable", "--transport", "mem", "--rounds", "1",
 		"--points", "o(1|256)-", "--state-dir", dir}, brief...)...)
 	var names []string

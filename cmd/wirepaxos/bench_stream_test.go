@@ -5,17 +5,13 @@ import (
 	"testing"
 
 	"wirepaxos/internal/tier"
-	"wirepaxos/paxos/cluster"
 )
 
 // A service is measured with both of its senders, and the stream is held against the others.
 func TestBenchStream(t *testing.T) {
 	tier.System(t)
 	t.Parallel()
-	dir := shortDir(t)
-	if cluster.Volatile(dir) {
-		t.Skipf("needs %s on a disk", dir)
-	}
+	dir := dirOnDisk(t)
 	s, stdout := benched(t, append([]string{"stream", "--transport", "udp", "--rounds", "1",
 		"--state-dir", dir, "--points", "memory-o64|wal-o1-stream"}, brief...)...)
 	var names []string

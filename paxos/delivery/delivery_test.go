@@ -56,6 +56,17 @@ func runCluster(t *testing.T, f *cluster.File, state string, c Config) (stop fun
 	}
 }
 
+// runProcess runs a process that publishes no log, until stop is called.
+func runProcess(p *node.Process) (stop func()) {
+	ended := make(chan error, 1)
+	go func() { ended <- p.Run() }()
+	return func() {
+		p.Stop()
+		<-ended
+		p.Close()
+	}
+}
+
 func mustOpen(t *testing.T, dir string) *Log {
 	t.Helper()
 	l, err := Open(dir, "test")

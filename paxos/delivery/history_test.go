@@ -92,13 +92,7 @@ func TestServiceTakesNoSubmission(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- p.Run() }()
-	defer func() {
-		p.Stop()
-		<-ended
-		p.Close()
-	}()
+	defer runProcess(p)()
 	l := mustOpen(t, dir)
 	await(t, "a value is refused", func() bool {
 		_, err = l.Submit(t.Context(), []byte("x"))
@@ -154,7 +148,8 @@ func TestLogOfEventsIsContinued(t *testing.T) {
 		e = publishEvents(t, f, dir)
 		e.Append(0, 0, []byte(c.replayed))
 		oldest, next := e.Bounds()
-		if oldest != c.oldest || next != c.next || Differ(history, e.History()) != (name == "recovery") {
+		differs := Differ(history, e.History())
+		if oldest != c.oldest || next != c.next || differs != (name == "recovery") {
 			t.Errorf("%s: the events %d to %d of history %d", name, oldest, next, e.History())
 		}
 		if err := e.Close(); err != nil {

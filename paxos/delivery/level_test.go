@@ -20,13 +20,7 @@ func TestRingHoldsNoLevelBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- p.Run() }()
-	defer func() {
-		p.Stop()
-		<-ended
-		p.Close()
-	}()
+	defer runProcess(p)()
 	await(t, "the level rises", func() bool {
 		s, err := p.Status()
 		return err == nil && s.Learners[0].Level.Application == 3
