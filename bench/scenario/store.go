@@ -44,8 +44,8 @@ the aims, each the median over the rounds.
 			`and the disk
                after all are. It needs 6 GB in --state-dir
   commands     the processor time of one replica for each family of commands, with a fifth of --keys
-               and with twice as many elements. --seed draws the arguments. The worst ratios to Redis
-               come first
+               and with twice as many elements. --seed draws the arguments. The worst ratios to
+               Redis come first
 
 The rows keys, delete and checkpoints and the value of 16 MB have their full size, ` +
 			`and aims, only with

@@ -258,8 +258,8 @@ func (l *storeAimList) addCommands(o *Options) (table []string) {
 	table = append(table, fmt.Sprintf("Processor time of commands at size %d, and its growth from "+
 		"size %d, with --seed %d:", large, small, o.Seed))
 	for _, c := range all {
-		table = append(table, fmt.Sprintf("%-28s %6.1f ms, Redis %6.1f; growth %4.1f, Redis %4.1f; "+
-			"ratio %v", c.name, c.ownMs, c.redisMs, c.growth, c.redisGrows, c.ratio))
+		table = append(table, fmt.Sprintf("%-28s %6.1f ms, Redis %6.1f; growth %4.1f, "+
+			"Redis %4.1f; ratio %v", c.name, c.ownMs, c.redisMs, c.growth, c.redisGrows, c.ratio))
 	}
 	return table
 }

@@ -18,11 +18,11 @@ func streams() *Scenario {
 		Name: "stream", Title: "what a service of the library gets, beside wirepaxos client",
 		x: "outstanding", layouts: true,
 		Short: "What a service of the library gets from a stream",
-		Long: `Three replicas with a key run a state machine that numbers its commands. A sender has 1, 64 and
-1,024 commands of 64 bytes in flight: through a replica.Stream that a loop polls, and through
-Client.Start from one goroutine. In turn with them, wirepaxos client loads three plain replicas on the
-same links. Each is measured with storage memory and with storage wal. A second table holds the
-stream against the aims.
+		Long: `Three replicas with a key run a state machine that numbers its commands. A sender has
+1, 64 and 1,024 commands of 64 bytes in flight: through a replica.Stream that a loop polls, and
+through Client.Start from one goroutine. In turn with them, wirepaxos client loads three plain
+replicas on the same links. Each is measured with storage memory and with storage wal. A second
+table holds the stream against the aims.
 
 --state-dir names the disk. A directory in memory is refused.`,
 		Example: "  wirepaxos bench stream\n" +

@@ -63,7 +63,8 @@ func explainGroup(w io.Writer, f *File, steer bool) {
 // explainIdentities prints which acceptors will not vote, and what to do about it.
 func explainIdentities(w io.Writer, f *File) {
 	if f.Cluster == 0 {
-		fmt.Fprintln(w, "the replicas generate their identities and the cluster id at `admin bootstrap`")
+		fmt.Fprintln(w,
+			"the replicas generate their identities and the cluster id at `admin bootstrap`")
 		return
 	}
 	if !f.NamesIdentities() {

@@ -30,7 +30,8 @@ func TestTransactionsInBurst(t *testing.T) {
 	watches := []Watch{c.Watch(0, []byte("a"))}
 	c.expectBurst("*2 :2 -"+errType.Error()+" *-1 *0 $1 2",
 		nested(watches, "INCR a", "LPOP a"), nested(watches, "INCR a"), nested(nil), words("GET a"))
-	c.expectBurst("*2 +OK $-1 :1", nested(nil, "SELECT 1", "BLMOVE x y LEFT LEFT 0"), words("INCR a"))
+	c.expectBurst("*2 +OK $-1 :1", nested(nil, "SELECT 1", "BLMOVE x y LEFT LEFT 0"),
+		words("INCR a"))
 
 	c.do("CONFIG SET maxmemory 1mb")
 	c.expectBurst(":2 -EXECABORT Transaction discarded because of: "+errSized.Error(),
