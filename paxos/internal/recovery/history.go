@@ -171,7 +171,7 @@ func (s *branch) follow(h *timeline, t *logTail, limit paxos.Instance) {
 			}
 			open = !voted
 		}
-		if i >= t.end {
+		if i >= t.end && v.ballot != certain {
 			break
 		}
 		record := paxos.Record{Kind: paxos.RecordAccept, Instance: i, Data: v.value,

@@ -81,15 +81,39 @@ func TestBeginAnewCountsTheMajorityOfEachInstance(t *testing.T) {
 	}
 }
 
-// From level 9 on the replicas ignore what is accepted between a change and its taking effect. So
-// those votes are no part of the new cluster's log, and no sign of a fork.
-func TestBeginAnewIgnoresVotesAfterAChange(t *testing.T) {
+// journalWithChange ends at level 9 with a change, by which 10 replaces 2 from instance 85 on.
+func journalWithChange() []paxos.Record {
 	upgrade := paxos.Record{Kind: paxos.RecordAccept, Instance: 20,
 		Data: make([]byte, wire.LevelBatchSize)}
 	wire.PutLevelBatch(upgrade.Data, paxos.Level{Library: wire.LevelEmptyTail})
+	return append(records(0, 20, 0), upgrade, replaces(21, 2, acceptor2, spare10))
+}
+
+// The new members go on without the old ones, so only they can show that a log ends with a change.
+func TestBeginAnewAsksTheNewMembersAfterAChange(t *testing.T) {
+	for other, told := range map[paxos.NodeID]string{
+		acceptor2: "from instance 85 on may be missing: its acceptors were [1 3 10]",
+		acceptor3: nothingMissing,
+	} {
+		e := newEndedWithSpares(t)
+		e.leaves(learner5, cluster.Learner, 0, journalWithChange()...)
+		e.leaves(acceptor1, cluster.Acceptor, 0, records(0, 20, ballot4)...)
+		e.leaves(other, cluster.Acceptor, 0, records(0, 20, ballot4)...)
+		if err := e.recover(); err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(e.told.String(), told) {
+			t.Errorf("the acceptors 1 and %d are left, and it says:\n%s", other, e.told.String())
+		}
+	}
+}
+
+// From level 9 on the replicas ignore what is accepted between a change and its taking effect. So
+// those votes are no part of the new cluster's log, and no sign of a fork.
+func TestBeginAnewIgnoresVotesAfterAChange(t *testing.T) {
 	for _, emptyBelow := range []paxos.Instance{22, 30} {
 		e := newEndedWithSpares(t)
-		journal := append(records(0, 20, 0), upgrade, replaces(21, 2, acceptor2, spare10))
+		journal := journalWithChange()
 		for i := paxos.Instance(22); i < emptyBelow; i++ {
 			journal = append(journal, paxos.Record{Kind: paxos.RecordAccept, Instance: i})
 		}
@@ -103,7 +127,7 @@ func TestBeginAnewIgnoresVotesAfterAChange(t *testing.T) {
 		if err := e.recover(); err != nil {
 			t.Fatal(err)
 		}
-		if at := e.now()[uint16(learner5)]; !strings.HasPrefix(at, "19 values below 30,") {
+		if at := e.now()[uint16(learner5)]; !strings.HasPrefix(at, "19 values below 85,") {
 			t.Errorf("a journal that ends at %d gives %s", emptyBelow, at)
 		}
 	}
