@@ -66,8 +66,8 @@ func (s *localSite) bootstrap(waits string, last func() *systemtest.Process) *sy
 		func() bool { return strings.Contains(command.Said(), waits) })
 	node := last()
 	await(s.t, "the command ends", command.Ended)
-	if !strings.Contains(command.Said(), "a new cluster has begun") {
-		s.t.Fatal(command.Said())
+	if !strings.Contains(command.Output(), "a new cluster has begun") {
+		s.t.Fatal(command.Output())
 	}
 	s.says("admin bootstrap --id 2", "exists already: nothing was changed")
 	return node
