@@ -73,8 +73,23 @@ func (s *Server) viewClocks(since time.Duration) (v clockView) {
 		v.LogTime = logTime
 		v.Earliest, v.Latest = steady+lead.min, steady+lead.max
 		v.agreed = lead.max-lead.min <= clockTolerance
+		hasMoved := v.bound-logTime != s.clock.leadBefore
+		if hasMoved && v.Latest < v.bound-clockTolerance { // the clocks may have been set since
+			v.Latest = v.bound
+		}
 	}
 	return v
+}
+
+// noteBound runs under the store's lock when one of this server's queries is applied. The answers
+// are newer than the bound of that moment, but may be older than a later one.
+func (s *Server) noteBound(query uint64) {
+	s.others.mu.Lock()
+	defer s.others.mu.Unlock()
+	if query == s.clock.asked {
+		logTime, bound := s.Store.Clock()
+		s.clock.leadBefore = bound - logTime
+	}
 }
 
 // majorityLead returns the highest lead that a majority of the clocks has surely reached, and the

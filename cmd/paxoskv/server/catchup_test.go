@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"wirepaxos/cmd/paxoskv/store"
 )
 
 // awaitBound waits until the store knows the time of the given clocks.
@@ -95,4 +97,31 @@ func TestSettingAllClocksIsNoOutage(t *testing.T) {
 	all.awaitBound(step)
 	all.interrupt(step, step, step)
 	all.dial(1).expectTTL("k", time.Hour)
+}
+
+// A server may evaluate the answers to a query after another one has reported a step of the clocks.
+func TestOldAnswersDoNotUndoAStepOfTheClocks(t *testing.T) {
+	t.Parallel()
+	all := startRising(t, 0, nil)
+	s := all.servers[0]
+	all.awaitBound(0)
+	var v clockView
+	all.await(func() bool { // until the server sends no query of its own in between
+		q, note := s.newQuery([]byte(livenessQuery))
+		defer s.others.forget(q)
+		if !s.broadcast(note) || len(s.awaitAnswers(q)) < 2 {
+			return false
+		}
+		asked := time.Duration(q.number)
+		v = s.viewClocks(asked)
+		step := store.ClockReading{LogTime: v.LogTime, Latest: v.bound + 5*time.Hour}
+		isApplied := s.broadcast(step.Request().Commands...)
+		v = s.viewClocks(asked)
+		s.others.mu.Lock()
+		defer s.others.mu.Unlock()
+		return isApplied && s.clock.asked == q.number && v.bound > v.own+time.Hour
+	})
+	if v.Latest < v.bound {
+		t.Errorf("the answers would lower the bound by %v", v.bound-v.Latest)
+	}
 }

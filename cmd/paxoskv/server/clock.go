@@ -30,8 +30,9 @@ type wallClock struct {
 	heard         chan struct{} // there is news for renewBound
 
 	// These are guarded by others.mu.
-	asked uint64 // the number of the latest livenessQuery
-	peers map[uint16]clockLead
+	asked      uint64        // the number of the latest livenessQuery
+	leadBefore time.Duration // of the store's bound over the log's clock, when that was applied
+	peers      map[uint16]clockLead
 }
 
 // clockLead bounds the lead of a clock. The bounds are a round trip apart.

@@ -242,6 +242,7 @@ func (s *Server) noted(words [][]byte, receivers []int) {
 	node := uint16(number(words[1]))
 	if node == s.Node {
 		s.countOwn(number(words[2]), receivers)
+		s.noteBound(number(words[2]))
 		return
 	}
 	switch string(words[0]) {
