@@ -126,6 +126,8 @@ func (b *testBinary) run(ctx context.Context) (output []byte, err error) {
 		operations, "-test.cpu", threads,
 		"-test.benchmem", "-test.v")
 	cmd.Dir = b.dir
+	// A collection empties the pools, which then allocate. So it must be rarer than an iteration.
+	cmd.Env = append(cmd.Environ(), "GOGC=off", "GOMEMLIMIT=1GiB")
 	output, err = cmd.CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("the benchmarks of %s failed: %w\n%s", b.name,
