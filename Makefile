@@ -138,7 +138,7 @@ model: ## check the protocol's model with spin, and that it notices each broken 
 
 .PHONY: kv-check
 kv-check: ## compare paxoskv with redis-server: 100,000 random commands
-	@$(GO) run ./tools/kvcheck $(KVFLAGS)
+	@$(GO) run ./cmd/paxoskv/internal/kvcheck $(KVFLAGS)
 
 .PHONY: zerocopy
 zerocopy: ## test zero-copy on virtio_net and igb in QEMU (fetches 240 MB of packages once)

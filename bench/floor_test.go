@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos/control"
 )
 

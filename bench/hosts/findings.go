@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/doctor"
+	"wirepaxos/internal/dataplane/doctor"
 	"wirepaxos/paxos"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"wirepaxos/bench"
-	"wirepaxos/dataplane/doctor"
+	"wirepaxos/internal/dataplane/doctor"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )

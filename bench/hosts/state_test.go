@@ -9,8 +9,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"wirepaxos/dataplane/vethtest"
 	"wirepaxos/internal/ethtool"
+	"wirepaxos/internal/vethtest"
 )
 
 // What no undo log knows is found by the comparison, and the hosts are not called unchanged.

@@ -9,9 +9,9 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
-	"wirepaxos/bench/ports"
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/ports"
 )
 
 // network is where the nodes and the client run: each on a host of a lab, or all on the loopback.

@@ -3,7 +3,7 @@ package rig
 import (
 	"io"
 
-	"wirepaxos/dataplane/doctor"
+	"wirepaxos/internal/dataplane/doctor"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/host"

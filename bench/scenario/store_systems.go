@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"wirepaxos/bench/ports"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/ports"
 )
 
 // storeServers is a store as a system, with the steps to measure between one start and stop.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"strings"
 
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/store"
 )
 
 // parseBytes reads a size as Redis does: 100mb is 100 << 20 bytes. It also knows tb.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"wirepaxos/cmd/paxoskv/server"
+	"wirepaxos/cmd/paxoskv/internal/server"
 )
 
 // cgroupLimit returns the memory limit of the process's cgroup, or an error if it has none.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/dataplane/disktest"
+	"wirepaxos/internal/disktest"
 	"wirepaxos/internal/tier"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"wirepaxos/cmd/paxoskv/local"
-	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/cmd/paxoskv/internal/local"
 	"wirepaxos/internal/tier"
+	"wirepaxos/internal/vethtest"
 )
 
 // onOwnMachine moves the test's goroutine to a network namespace with the address 192.0.2.1. It

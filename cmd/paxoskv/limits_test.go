@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/cmd/paxoskv/internal/kvtest"
-	"wirepaxos/cmd/paxoskv/redistest"
+	"wirepaxos/internal/redistest"
 	"wirepaxos/internal/tier"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"wirepaxos/cmd/internal/admin"
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/cmd/paxoskv/local"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
+	"wirepaxos/cmd/paxoskv/internal/local"
 	"wirepaxos/internal/logs"
 )
 

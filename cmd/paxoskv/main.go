@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/admin"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/internal/logs"
 	"wirepaxos/paxos/node"
 )

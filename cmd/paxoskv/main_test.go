@@ -16,9 +16,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/bench/ports"
 	"wirepaxos/cmd/paxoskv/internal/kvtest"
-	"wirepaxos/cmd/paxoskv/local"
+	"wirepaxos/cmd/paxoskv/internal/local"
+	"wirepaxos/internal/ports"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/cmd/paxoskv/redistest"
+	"wirepaxos/internal/redistest"
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/cmd/paxoskv/move"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
+	"wirepaxos/cmd/paxoskv/internal/move"
 )
 
 const aboutAddresses = `An address is host:port, redis://[[user:]password@]host[:port], the same with

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/cmd/paxoskv/redistest"
+	"wirepaxos/internal/redistest"
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
 )

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/cmd/paxoskv/redistest"
-	"wirepaxos/cmd/paxoskv/resp"
+	"wirepaxos/internal/redistest"
+	"wirepaxos/internal/resp"
 	"wirepaxos/internal/tier"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/cmd/paxoskv/redistest"
+	"wirepaxos/internal/redistest"
 	"wirepaxos/internal/tier"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"wirepaxos/cmd/paxoskv/redistest"
+	"wirepaxos/internal/redistest"
 	"wirepaxos/internal/tier"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"wirepaxos/cmd/paxoskv/redistest"
-	"wirepaxos/cmd/paxoskv/resp"
+	"wirepaxos/internal/redistest"
+	"wirepaxos/internal/resp"
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
 )

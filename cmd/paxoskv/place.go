@@ -8,7 +8,7 @@ import (
 
 	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/cmd/internal/sockets"
-	"wirepaxos/cmd/paxoskv/server"
+	"wirepaxos/cmd/paxoskv/internal/server"
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/host"

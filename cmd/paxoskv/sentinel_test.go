@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/internal/kvtest"
-	"wirepaxos/cmd/paxoskv/local"
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/local"
+	"wirepaxos/cmd/paxoskv/internal/store"
 	"wirepaxos/internal/tier"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/peers"
-	"wirepaxos/cmd/paxoskv/server"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
+	"wirepaxos/cmd/paxoskv/internal/server"
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/host"

@@ -2,7 +2,7 @@ package main
 
 import (
 	"wirepaxos/cmd/internal/peers"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 )
 
 const serveText = `Runs a replica and serves Redis clients. With --peers a cluster needs no file:

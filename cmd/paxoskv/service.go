@@ -9,7 +9,7 @@ import (
 
 	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/internal/sockets"
-	"wirepaxos/cmd/paxoskv/server"
+	"wirepaxos/cmd/paxoskv/internal/server"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/watch"

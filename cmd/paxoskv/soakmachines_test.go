@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/bench/ports"
+	"wirepaxos/internal/ports"
 	"wirepaxos/paxos/child"
 	"wirepaxos/paxos/control"
 )

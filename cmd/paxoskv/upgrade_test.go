@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/store"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
@@ -46,7 +46,7 @@ func buildNext(t *testing.T) string {
 	must(t, err)
 	// The tables of commands are filled before: files are initialized in the order of their names.
 	replace := map[string]string{
-		filepath.Join(root, "cmd/paxoskv/store/zz_next.go"): filepath.Join(root,
+		filepath.Join(root, "cmd/paxoskv/internal/store/zz_next.go"): filepath.Join(root,
 			"cmd/paxoskv/testdata/next_store.go"),
 	}
 	for _, e := range nextVersion {

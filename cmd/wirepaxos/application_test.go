@@ -2,12 +2,12 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"testing"
 
-	"wirepaxos/cmd/paxoskv/server"
+	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -127,23 +127,21 @@ func TestStoreIsWatched(t *testing.T) {
 	tier.System(t)
 	t.Parallel()
 	f, dir, sockets := replicas(t)
-	ctx, stop := context.WithCancel(context.Background())
-	ended := make(chan error, len(sockets))
-	for i, socket := range sockets {
-		go func() {
-			ended <- server.Run(ctx, server.Options{File: f, Node: f.Nodes[i].ID, Control: socket,
-				StateDir: filepath.Join(dir, fmt.Sprint(i+1)), Listen: "127.0.0.1:0",
-				MaxMemory: 1 << 20, Warn: func(string, ...any) {}})
-		}()
+	program, file := systemtest.Program(t, "cmd/paxoskv"), filepath.Join(dir, "cluster.toml")
+	if err := os.WriteFile(file, f.Encode(), 0o600); err != nil {
+		t.Fatal(err)
 	}
-	defer func() {
-		stop()
-		for range sockets {
-			if err := <-ended; err != nil {
+	for i, socket := range sockets {
+		id := fmt.Sprint(f.Nodes[i].ID)
+		store := systemtest.Start(t, exec.Command(program, "serve", "--config", file, "--id", id,
+			"--storage", "memory", "--state-dir", filepath.Join(dir, id), "--control", socket,
+			"--listen", "127.0.0.1:0", "--max-memory", "1mb"))
+		defer func() {
+			if err := store.Stop(); err != nil {
 				t.Error(err)
 			}
-		}
-	}()
+		}()
+	}
 	watched(t, sockets)
 	// The warning of a stall must end too, unless the machine is so busy that the stalls go on.
 	stalls := map[uint64]bool{} // the counts that were seen

@@ -9,7 +9,7 @@ import (
 
 	"wirepaxos/bench"
 	comparison "wirepaxos/bench/compare"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 )
 
 func newBenchCompare() *cobra.Command {

@@ -8,7 +8,7 @@ import (
 
 	"wirepaxos/bench/scenario"
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 )
 
 func newBenchCore() *cobra.Command {

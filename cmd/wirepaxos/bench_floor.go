@@ -12,7 +12,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/host"
 )

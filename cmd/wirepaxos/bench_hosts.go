@@ -14,7 +14,7 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/hosts"
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/internal/sys"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"wirepaxos/bench/scenario"
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/internal/ratio"
 )
 

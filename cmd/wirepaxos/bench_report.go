@@ -10,7 +10,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/page"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/internal/english"
 )
 

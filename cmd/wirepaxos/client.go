@@ -13,7 +13,7 @@ import (
 	"wirepaxos/bench/rig"
 	"wirepaxos/bench/scenario"
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/paxos/cluster"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/peers"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"

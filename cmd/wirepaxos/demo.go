@@ -14,7 +14,7 @@ import (
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/internal/english"
 	"wirepaxos/paxos/cluster"
 )

@@ -13,8 +13,8 @@ import (
 
 	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/internal/peers"
-	"wirepaxos/cmd/usage"
-	"wirepaxos/dataplane/doctor"
+	"wirepaxos/cmd/internal/usage"
+	"wirepaxos/internal/dataplane/doctor"
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"

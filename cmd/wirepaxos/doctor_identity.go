@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"os"
 
-	"wirepaxos/dataplane/doctor"
+	"wirepaxos/internal/dataplane/doctor"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/seal"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"wirepaxos/dataplane/doctor"
+	"wirepaxos/internal/dataplane/doctor"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/host"
 )

@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 )
 
 // placeFlags are the common flags of a command that runs a node. They put it on a NIC and a core.

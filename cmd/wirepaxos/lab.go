@@ -17,7 +17,7 @@ import (
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )

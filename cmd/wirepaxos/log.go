@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/wal"

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/admin"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/logs"
 	"wirepaxos/paxos/control"

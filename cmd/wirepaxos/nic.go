@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/nic"
+	"wirepaxos/internal/dataplane/nic"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )

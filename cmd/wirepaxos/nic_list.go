@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/cmd/usage"
-	"wirepaxos/dataplane/nic"
+	"wirepaxos/cmd/internal/usage"
+	"wirepaxos/internal/dataplane/nic"
 )
 
 func newNICList() *cobra.Command {

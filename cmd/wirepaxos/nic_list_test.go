@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/dataplane/nic"
+	"wirepaxos/internal/dataplane/nic"
 	"wirepaxos/internal/tier"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/internal/atomicfile"
 	"wirepaxos/internal/housekeeping"
 	"wirepaxos/paxos/cluster"

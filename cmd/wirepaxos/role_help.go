@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/peers"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 )
 
 // votingText has the details of the roles that vote.

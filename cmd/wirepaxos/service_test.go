@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/bench/ports"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/ports"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/bench"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/paxos/sim"
 )
 

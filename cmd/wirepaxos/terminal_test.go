@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/bench/ports"
 	"wirepaxos/cmd/internal/sockets"
+	"wirepaxos/internal/ports"
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"

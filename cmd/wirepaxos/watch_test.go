@@ -12,12 +12,12 @@ import (
 	"syscall"
 	"testing"
 
-	"wirepaxos/bench/ports"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/debian"
+	"wirepaxos/internal/ports"
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/tools/debian"
 )
 
 // listening waits for the address that a program tells, behind some words.

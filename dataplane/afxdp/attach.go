@@ -11,7 +11,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/dataplane/internal/quirk"
+	"wirepaxos/internal/dataplane/quirk"
 	"wirepaxos/internal/netlist"
 	"wirepaxos/internal/sys"
 )

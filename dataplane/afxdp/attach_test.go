@@ -8,7 +8,7 @@ import (
 	"github.com/safchain/ethtool"
 	"github.com/vishvananda/netlink"
 
-	"wirepaxos/dataplane/netdev"
+	"wirepaxos/internal/dataplane/netdev"
 )
 
 // pretend makes ports believe that all interfaces have another driver.

@@ -4,7 +4,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/dataplane/header"
 )
 
 // refillBurst is how many cells (UMEM chunks) RxBurst batches before it writes the fill ring's

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/dataplane/header"
 )
 
 // kernel plays the other side of the rings in plain memory. So tests can do what only some drivers

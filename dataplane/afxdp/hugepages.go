@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/dataplane/netdev"
+	"wirepaxos/internal/dataplane/netdev"
 )
 
 // github.com/asavie/xdp allocates the UMEM itself, in ordinary pages. This file binds a socket over

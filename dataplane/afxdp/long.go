@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/dataplane/header"
 )
 
 // A packet that does not fit one cell (UMEM chunk) spans several ("Multi-Buffer Support"). If

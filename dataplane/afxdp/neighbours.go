@@ -13,8 +13,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"wirepaxos/dataplane/header"
-	"wirepaxos/dataplane/internal/nexthop"
+	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/internal/dataplane/nexthop"
 )
 
 // On a udp4 link the kernel resolves the MAC of each peer's next hop. It sees none of our packets,

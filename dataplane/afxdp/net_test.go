@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/header"
-	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/internal/vethtest"
 )
 
 // waitTimeout is how long a test waits for something that must happen.

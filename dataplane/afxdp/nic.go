@@ -11,7 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/dataplane/netdev"
+	"wirepaxos/internal/dataplane/netdev"
 	"wirepaxos/internal/ethtool"
 	"wirepaxos/internal/netlist"
 )

@@ -3,7 +3,7 @@ package afxdp
 import (
 	"fmt"
 
-	"wirepaxos/dataplane/netdev"
+	"wirepaxos/internal/dataplane/netdev"
 	"wirepaxos/internal/ethtool"
 )
 

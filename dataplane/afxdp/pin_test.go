@@ -13,8 +13,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/dataplane/header"
-	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/internal/vethtest"
 )
 
 // newPinFolder mounts a bpffs for the test and returns a path in it.

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/netdev"
+	"wirepaxos/internal/dataplane/netdev"
 	"wirepaxos/internal/systemtest"
 )
 

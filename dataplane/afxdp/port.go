@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/header"
-	"wirepaxos/dataplane/internal/quirk"
+	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/internal/dataplane/quirk"
 	"wirepaxos/internal/portcap"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/vishvananda/netns"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/internal/vethtest"
 )
 
 // A port leaves nothing behind if it is closed at any point of its interface's absence.

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/dataplane/header"
 )
 
 func send(t testing.TB, p *Port, n int) {

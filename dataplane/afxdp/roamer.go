@@ -5,7 +5,7 @@ import (
 	"net/netip"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/dataplane/header"
 )
 
 var _ dataplane.Roamer = (*Port)(nil)

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/internal/vethtest"
 )
 
 // attached returns the id of the XDP program on an interface, or 0.

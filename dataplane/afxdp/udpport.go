@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/dataplane/header"
 )
 
 // discardBurst is how many datagrams one system call discards.

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/internal/vethtest"
 )
 
 // lines collects a port's log lines.

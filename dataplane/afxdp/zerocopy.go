@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/header"
-	"wirepaxos/dataplane/internal/quirk"
-	"wirepaxos/dataplane/netdev"
+	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/internal/dataplane/quirk"
 	"wirepaxos/internal/sys"
 )
 

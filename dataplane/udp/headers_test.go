@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/dataplane/header"
 	"wirepaxos/internal/stalltest"
 )
 

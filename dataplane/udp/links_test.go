@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/vethtest"
 	"wirepaxos/internal/tier"
+	"wirepaxos/internal/vethtest"
 )
 
 func must(t *testing.T, err error) {

@@ -11,7 +11,7 @@ import (
 	library "github.com/safchain/ethtool"
 	"github.com/vishvananda/netns"
 
-	"wirepaxos/dataplane/vethtest"
+	"wirepaxos/internal/vethtest"
 )
 
 func must(t *testing.T, err error) {

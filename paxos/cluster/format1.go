@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"wirepaxos/paxos/crc32c"
+	"wirepaxos/internal/crc32c"
 )
 
 // In format 1 each value of the state record is a file, with its key as extension. A number is one

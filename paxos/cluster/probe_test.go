@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/dataplane/disktest"
+	"wirepaxos/internal/disktest"
 	"wirepaxos/internal/tier"
 )
 

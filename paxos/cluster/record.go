@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/paxos/crc32c"
+	"wirepaxos/internal/crc32c"
 )
 
 // The state record holds all the small state of a node, in two copies. ../wal/FORMAT.md, "The state

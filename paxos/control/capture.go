@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"wirepaxos/dataplane/capture"
+	"wirepaxos/internal/dataplane/capture"
 )
 
 // Capture writes the packets of the process behind a control socket to a pcapng file, for the given

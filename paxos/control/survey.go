@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/netdev"
+	"wirepaxos/internal/dataplane/netdev"
 	"wirepaxos/internal/ethtool"
 	"wirepaxos/internal/netlist"
 	"wirepaxos/internal/portcap"

@@ -12,8 +12,8 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"wirepaxos/dataplane/afxdp"
-	"wirepaxos/dataplane/vethtest"
 	"wirepaxos/internal/tier"
+	"wirepaxos/internal/vethtest"
 	"wirepaxos/paxos/cluster"
 )
 

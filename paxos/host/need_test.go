@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"wirepaxos/dataplane/doctor"
+	"wirepaxos/internal/dataplane/doctor"
 	"wirepaxos/paxos/cluster"
 )
 

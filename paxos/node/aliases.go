@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"wirepaxos/dataplane/capture"
+	"wirepaxos/internal/dataplane/capture"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/config"

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/dataplane/vethtest"
 	"wirepaxos/internal/tier"
+	"wirepaxos/internal/vethtest"
 	"wirepaxos/paxos/cluster"
 
 	"github.com/vishvananda/netns"

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/disktest"
 	"wirepaxos/dataplane/mem"
+	"wirepaxos/internal/disktest"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node/internal/fakeport"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/capture"
+	"wirepaxos/internal/dataplane/capture"
 	"wirepaxos/paxos/control"
 )
 

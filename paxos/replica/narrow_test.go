@@ -10,8 +10,8 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"wirepaxos/dataplane/afxdp"
-	"wirepaxos/dataplane/vethtest"
 	"wirepaxos/internal/tier"
+	"wirepaxos/internal/vethtest"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )

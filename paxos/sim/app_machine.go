@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"wirepaxos/paxos/replica"
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/sim/internal/check"
 )
 
 // application is a replica's state machine: registers whose commands return the previous state.

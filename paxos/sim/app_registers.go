@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/sim/internal/check"
 )
 
 // registry is the application: registers that every learner keeps and the delivered values change.

@@ -3,7 +3,7 @@ package sim
 import (
 	"encoding/binary"
 
-	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 )
 

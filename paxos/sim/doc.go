@@ -2,7 +2,7 @@
 // serves only this project's tests and `wirepaxos sim`.
 //
 // It runs the production code: paxos/node on dataplane.Loop, with all roles and clients. Only the
-// machines are simulated: the network (dataplane/simwire), clocks that are set wrong and drift,
+// machines are simulated: the network (package simwire), clocks that are set wrong and drift,
 // disks that lose what was not synced, and the time that a turn of a loop takes.
 //
 // The life of a run:

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/stranger"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos/cluster"
 )
 

@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"wirepaxos/dataplane/simwire"
-	"wirepaxos/paxos/paths"
+	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/paxos/internal/paths"
 )
 
 // degradeLinks makes the link between two machines, in one direction, or all links much worse for a

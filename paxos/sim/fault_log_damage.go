@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/sim/internal/check"
 	"wirepaxos/paxos/wal"
 )
 

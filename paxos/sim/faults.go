@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 )
 

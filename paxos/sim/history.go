@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 )
 

@@ -12,7 +12,7 @@ import (
 	"wirepaxos/paxos/internal/found"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/seal"
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/sim/internal/check"
 	"wirepaxos/paxos/wal"
 )
 

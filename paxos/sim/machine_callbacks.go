@@ -5,7 +5,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/wire"
 	"wirepaxos/paxos/node"
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/sim/internal/check"
 )
 
 // A node's callbacks feed the trace, the checkers and the targeted faults.

@@ -13,7 +13,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/replica"
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/sim/internal/check"
 )
 
 // host runs a replica (paxos/replica) in addition to its learner's registers, if plan.replicas is

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/sim/internal/check"
 )
 
 // The error sweep and the profile "disks" give a cluster no help but a supervisor, such as systemd.

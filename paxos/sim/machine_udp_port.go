@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos/cluster"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"wirepaxos/internal/tier"
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/sim/internal/check"
 )
 
 func ordinaryProfile(t testing.TB) *Profile {

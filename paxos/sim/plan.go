@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"time"
 
-	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/paths"
 	"wirepaxos/paxos/node"
-	"wirepaxos/paxos/paths"
 )
 
 // plan is a cluster and its load, drawn from the seed.

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/sim/internal/check"
 )
 
 // The profile "deployed" has the shape that --peers gives a cluster. Its faults keep only to what

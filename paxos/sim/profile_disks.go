@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/sim/internal/check"
 )
 
 // The profile "disks" has episodes in which one, two or all disks return errors or fill up. The

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/call"
 	"wirepaxos/paxos/replica"

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/sim/internal/check"
 )
 
 // The profile "rot" damages the disks of several replicas at once. It tries one damage after the

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"wirepaxos/internal/sys"
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/sim/internal/check"
 )
 
 // Seeds runs many seeds of a profile.

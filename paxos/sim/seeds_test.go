@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/sim/internal/check"
 )
 
 // The report of a failed seed says how to replay it.

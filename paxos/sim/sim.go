@@ -6,8 +6,8 @@ import (
 	"runtime"
 	"slices"
 
-	"wirepaxos/dataplane/simwire"
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/paxos/sim/internal/check"
 )
 
 // Config is what to run.

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"slices"
 
-	"wirepaxos/dataplane/simwire"
+	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/internal/offheap"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/sim/check"
+	"wirepaxos/paxos/sim/internal/check"
 )
 
 // world is one run: the machines, the network between them, and the events to come. Times are

@@ -3,9 +3,9 @@ package stranger
 import (
 	"encoding/binary"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/crc32c"
 	"wirepaxos/paxos/internal/longframe"
 )
 

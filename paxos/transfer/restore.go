@@ -4,8 +4,8 @@ import (
 	"errors"
 	"io"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/crc32c"
 	"wirepaxos/paxos/internal/outbox"
 	"wirepaxos/paxos/wal"
 )

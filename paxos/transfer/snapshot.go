@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/crc32c"
 	"wirepaxos/paxos/internal/frozen"
 	"wirepaxos/paxos/internal/link"
 	"wirepaxos/paxos/internal/wire"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/dataplane/disktest"
+	"wirepaxos/internal/disktest"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 )

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"io"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/crc32c"
 )
 
 // A checkpoint is the state of a learner and its application, as a stream of chunks. FORMAT.md

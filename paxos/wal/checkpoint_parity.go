@@ -4,8 +4,8 @@ import (
 	"crypto/subtle"
 	"io"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/crc32c"
 	"wirepaxos/paxos/internal/checkpoint"
 	"wirepaxos/paxos/internal/wire"
 )

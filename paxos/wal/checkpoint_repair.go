@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/internal/sys"
-	"wirepaxos/paxos/crc32c"
 )
 
 // This file reads the format of checkpoint_parity.go, and rebuilds one bad block of each stripe.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/internal/sys"
-	"wirepaxos/paxos/crc32c"
 )
 
 // This file decides whether a log really ends where it seems to. A bad last group commit may be a

@@ -3,8 +3,8 @@ package wal
 import (
 	"encoding/binary"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/crc32c"
 )
 
 // BlockSize is the unit of all writes.

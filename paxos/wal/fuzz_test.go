@@ -3,8 +3,8 @@ package wal
 import (
 	"testing"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/crc32c"
 )
 
 // A recovery finds a log, none, or damage, whatever the disk has. What it finds can be continued.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"sync/atomic"
 
-	"wirepaxos/paxos/crc32c"
+	"wirepaxos/internal/crc32c"
 )
 
 // The note follows the end record in its block. It says how far this log, and those of the other

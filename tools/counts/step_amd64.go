@@ -84,7 +84,7 @@ var passProbes = []probe{
 	}},
 	{"crypto/internal/fips140/aes/gcm.seal", cipherPass, firstSlice},
 	{"crypto/internal/fips140/aes/gcm.open", cipherPass, firstSlice},
-	{"wirepaxos/paxos/crc32c.Update", checksumPass,
+	{"wirepaxos/internal/crc32c.Update", checksumPass,
 		func(_ int, r *syscall.PtraceRegs) (uint64, error) { return r.Rcx, nil }},
 	{"github.com/cespare/xxhash/v2.Sum64.abi0", hashPass, firstSliceOnStack},
 	{"github.com/zeebo/xxh3.hashAny", hashPass, firstSlice},

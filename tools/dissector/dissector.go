@@ -17,8 +17,8 @@ import (
 	"github.com/gopacket/gopacket"
 	"github.com/gopacket/gopacket/pcapgo"
 
-	"wirepaxos/dataplane/capture"
-	"wirepaxos/tools/debian"
+	"wirepaxos/internal/dataplane/capture"
+	"wirepaxos/internal/debian"
 )
 
 // Script is wirepaxos.lua.

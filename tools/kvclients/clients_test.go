@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/bench/ports"
+	"wirepaxos/internal/ports"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
 )

@@ -141,7 +141,8 @@ var layers = []string{"dataplane", "paxos", "bench", "cmd", "tools"}
 // measuring matches the files of cmd that may import bench: the benchmark commands and their
 // helpers. The other files only run or query a cluster.
 var measuring = regexp.MustCompile(
-	`^cmd/wirepaxos/(bench\w*|client|clusterflags|demo|lab\w*|loadflags|measured|sim)\.go$`)
+	`^cmd/(wirepaxos/(bench\w*|client|clusterflags|demo|lab\w*|loadflags|measured|sim)|` +
+		`paxoskv/internal/kvcheck/\w+)\.go$`)
 
 // core matches the folders of the protocol: package paxos and its parts.
 var core = regexp.MustCompile(`^paxos(/internal/(checkpoint|election|group|intake|level|` +
@@ -150,7 +151,7 @@ var core = regexp.MustCompile(`^paxos(/internal/(checkpoint|election|group|intak
 
 // impure lists what the core must not import: time and seed are its arguments, and nothing blocks.
 var impure = []string{
-	"wirepaxos/dataplane", "golang.org/x/sys",
+	"wirepaxos/dataplane", "wirepaxos/internal/dataplane", "golang.org/x/sys",
 	"log", "math/rand", "net", "os", "sync", "syscall", "time",
 }
 
@@ -183,7 +184,7 @@ func checkImports(s *source) []fault {
 // simulated matches the files around the core that also run in the simulator, and realTime those
 // among them that only a real process uses.
 var (
-	simulated = regexp.MustCompile(`^paxos/(client|internal|node|paths|seal|transfer|wal)/`)
+	simulated = regexp.MustCompile(`^paxos/(client|internal|node|seal|transfer|wal)/`)
 	realTime  = regexp.MustCompile(
 		`^paxos/(node/process\w*|node/internal/wiring/\w+|wal/(beside|writer)|` +
 			`internal/recovery/recovery)\.go$`)
@@ -208,7 +209,9 @@ func checkClock(s *source) []fault {
 	return faults
 }
 
+// layerOf returns a folder's index in layers, or -1. internal/dataplane is a part of that layer.
 func layerOf(folder string) int {
+	folder = strings.TrimPrefix(folder, "internal/")
 	return slices.IndexFunc(layers, func(top string) bool { return isWithin(folder, top) })
 }
 

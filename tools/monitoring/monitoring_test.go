@@ -18,11 +18,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"wirepaxos/internal/debian"
 	"wirepaxos/internal/pagetest"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/watch"
-	"wirepaxos/tools/debian"
 )
 
 // fill gives each list of a status an element and each pointer a target, so that it has all

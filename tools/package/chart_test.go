@@ -14,10 +14,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"wirepaxos/internal/debian"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/seal"
-	"wirepaxos/tools/debian"
 )
 
 // These tests need no Kubernetes. `make kube` covers the hooks, and the lookup of the Secret.

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/debian"
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
 	"wirepaxos/internal/version"
-	"wirepaxos/tools/debian"
 )
 
 func must(t *testing.T, err error) {

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/bench/ports"
+	"wirepaxos/internal/ports"
 	"wirepaxos/internal/releasetest"
 	"wirepaxos/internal/tier"
 )

@@ -23,7 +23,7 @@ import (
 	"sync"
 
 	"wirepaxos/internal/buildtest"
-	"wirepaxos/tools/debian"
+	"wirepaxos/internal/debian"
 )
 
 // modules are the folders with a go.mod and packages.
@@ -32,8 +32,8 @@ var modules = []string{".", "bench/peers", "tools/apidiff", "tools/kvclients", "
 
 // racePackages are where goroutines or loops share memory. Those that last longest begin first.
 var racePackages = []string{
-	"./paxos/node", "./cmd/paxoskv/server", "./paxos/replica", "./paxos/wal",
-	"./dataplane/afxdp", "./cmd/paxoskv/store", "./tools/kvcheck",
+	"./paxos/node", "./cmd/paxoskv/internal/server", "./paxos/replica", "./paxos/wal",
+	"./dataplane/afxdp", "./cmd/paxoskv/internal/store", "./cmd/paxoskv/internal/kvcheck",
 	"./dataplane", "./dataplane/mem", "./dataplane/udp", "./paxos/client",
 	"./paxos/delivery", "./paxos/delivery/relay", "./paxos/control", "./paxos/host",
 	"./paxos/child", "./paxos/watch", "./paxos/node/internal/wiring", "./paxos/replica/replicatest",
@@ -49,7 +49,7 @@ const simulator = "./paxos/sim"
 // waiting are the packages whose default tests last longest. They begin first, so that the others
 // keep the cores busy until the end.
 var waiting = []string{"./cmd/wirepaxos", "./paxos/node", "./dataplane/afxdp", "./cmd/paxoskv",
-	"./bench/netlab", "./paxos/replica", "./cmd/paxoskv/server", "./paxos/sim"}
+	"./bench/netlab", "./paxos/replica", "./cmd/paxoskv/internal/server", "./paxos/sim"}
 
 // notRaced matches the tests to skip under the race detector. Some are meaningless there, because
 // it allocates and does not instrument C. The rest are slow tests of the store and of the WAL,

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // fakeKit returns a kit whose QEMU is a shell script that writes the guest's console. The file

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // programsOf returns the static programs of a guest, each with the go command that builds it.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // clusterFile returns the cluster between two NICs: three acceptors on one; proposer, learner and

@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // With -count, QEMU's clock advances by a nanosecond for each instruction of the guest, and its

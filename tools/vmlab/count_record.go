@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // recordFile has the counts of the last release, or of a later change that meant to alter them.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 func countOf(all, leader float64) script.Count {

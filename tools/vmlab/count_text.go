@@ -9,7 +9,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // counts are the results of the meter, by the name of their point.

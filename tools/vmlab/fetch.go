@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"wirepaxos/tools/debian"
+	"wirepaxos/internal/debian"
 )
 
 // errMissing says that this machine cannot run the virtual machine: vmlab skips.

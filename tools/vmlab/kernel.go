@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"wirepaxos/tools/debian"
+	"wirepaxos/internal/debian"
 )
 
 var imagePackage = regexp.MustCompile(`Depends: (linux-image-(\S+))`)

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // machine is one virtual machine.

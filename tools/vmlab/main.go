@@ -44,8 +44,8 @@ import (
 	"syscall"
 	"time"
 
-	"wirepaxos/tools/debian"
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/internal/debian"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // options are the flags.

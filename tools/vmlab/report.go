@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // errFailed says that a step failed.

@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // stepTimeS is the longest time for a step, many times what it takes on an idle machine.
@@ -12,7 +12,7 @@ const stepTimeS = 340
 // nicStep returns a step that runs tests of nictest on some NICs.
 func nicStep(nics, name, title, pattern string, env ...string) script.Step {
 	return script.Step{
-		Name: name, Title: title, TimeoutS: stepTimeS, Package: "./tools/vmlab/nictest",
+		Name: name, Title: title, TimeoutS: stepTimeS, Package: "./tools/vmlab/internal/nictest",
 		Commands: [][]string{{"/bin/nictest", "-test.v", "-test.failfast", "-test.run",
 			"^(" + pattern + ")$",
 			"-test.timeout", fmt.Sprintf("%ds", stepTimeS-5)}},

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"wirepaxos/internal/sys"
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // stockKernels are the kernels of Debian's releases, oldest first.
@@ -66,7 +66,7 @@ func (o *options) stockLabs() (labs []*lab, err error) {
 // stockSteps returns what a guest with a stock kernel does.
 func stockSteps() []script.Step {
 	product := func(name, title, test string) script.Step {
-		s := packageStep(name, title, "./tools/vmlab/nictest", "^"+test+"$")
+		s := packageStep(name, title, "./tools/vmlab/internal/nictest", "^"+test+"$")
 		s.Env, s.MaySkip = []string{"WIREPAXOS_PROGRAM=/bin/wirepaxos",
 			"WIREPAXOS_DISK=" + script.Disk}, false
 		return s

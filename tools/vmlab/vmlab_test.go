@@ -16,7 +16,7 @@ import (
 	"net"
 
 	"wirepaxos/internal/stalltest"
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // The archive has its parts in their places. `make zerocopy` lets a kernel unpack one.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/paxos/control"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/dataplane/capture"
+	"wirepaxos/internal/dataplane/capture"
 	"wirepaxos/paxos/control"
 )
 

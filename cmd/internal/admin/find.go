@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/sockets"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/watch"
 )

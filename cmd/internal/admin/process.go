@@ -2,7 +2,7 @@ package admin
 
 import (
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/paxos/control"
 
 	"github.com/spf13/cobra"

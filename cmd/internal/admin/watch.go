@@ -10,7 +10,7 @@ import (
 
 	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/internal/sockets"
-	"wirepaxos/cmd/usage"
+	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/internal/logs"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/watch"

@@ -3,8 +3,8 @@ package found
 import (
 	"encoding/binary"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/crc32c"
 	"wirepaxos/paxos/seal"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/crc32c"
 )
 
 // Origin says where a cluster comes from. The rules that stop a cluster (F8, N4) decide by it,

@@ -7,8 +7,8 @@ import (
 	"io"
 	"io/fs"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/crc32c"
 	"wirepaxos/paxos/internal/config"
 	"wirepaxos/paxos/internal/found"
 )

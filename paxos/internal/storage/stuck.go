@@ -6,9 +6,9 @@ import (
 	"io"
 	"io/fs"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/crc32c"
 )
 
 // StuckFile is the suffix of the file that has a replica's Stuck.

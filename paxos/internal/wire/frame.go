@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"math/bits"
 
-	"wirepaxos/paxos/crc32c"
+	"wirepaxos/internal/crc32c"
 )
 
 // The frame header. All numbers are little-endian. WIRE.md, "Frame".

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"wirepaxos/cmd/paxoskv/resp"
+	"wirepaxos/internal/resp"
 )
 
 // writeEvery is the time between an answer and a client's next write.

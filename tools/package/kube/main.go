@@ -22,7 +22,7 @@ import (
 	"syscall"
 	"time"
 
-	"wirepaxos/tools/debian"
+	"wirepaxos/internal/debian"
 )
 
 // insideName is the name by which this program runs in the namespaces.

@@ -10,7 +10,7 @@ import (
 	"runtime"
 	"time"
 
-	"wirepaxos/tools/debian"
+	"wirepaxos/internal/debian"
 	"wirepaxos/tools/package/internal/image"
 )
 

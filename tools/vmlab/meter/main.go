@@ -14,7 +14,7 @@ import (
 	"os"
 	"time"
 
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // maxSampledCost is the factor by which sampling may raise the instructions for a value.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
-	"wirepaxos/tools/vmlab/script"
+	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // farRTT is the round trip from which a link takes its path for a far one, which costs more.

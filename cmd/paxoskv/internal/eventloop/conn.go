@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/store"
 )
 
 // Client is the server's side of a connection. The loop owns it during Conn.Offer, and may return

@@ -23,7 +23,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/store"
 	"wirepaxos/paxos/replica"
 )
 

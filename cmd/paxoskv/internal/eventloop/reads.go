@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/store"
 	"wirepaxos/paxos/replica"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/store"
 )
 
 // stuckClient keeps the replies that its socket did not take.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/store"
 	"wirepaxos/paxos/replica"
 )
 

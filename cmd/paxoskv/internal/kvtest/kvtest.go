@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"wirepaxos/cmd/paxoskv/resp"
+	"wirepaxos/internal/resp"
 )
 
 // ReadReply reads a RESP2 or RESP3 reply. wire is its lines joined by spaces. text also omits the

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/store"
 )
 
 // subscribe returns a function that checks the events of a port since its last call.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"wirepaxos/cmd/paxoskv/resp"
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/store"
+	"wirepaxos/internal/resp"
 )
 
 // Each replica keeps a connection to the others, at the addresses where clients reach them, and

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/store"
 )
 
 // peers has the other replicas. Each announces its addresses through the log: see Hellos.

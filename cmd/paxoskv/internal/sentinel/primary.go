@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/store"
 	"wirepaxos/internal/wait"
 )
 

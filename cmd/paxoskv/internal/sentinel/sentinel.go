@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/store"
 	"wirepaxos/internal/wait"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/store"
 )
 
 // fake is the Sentinel of node 1, with a quorum and without a replica. It knows nodes 2 and 3.

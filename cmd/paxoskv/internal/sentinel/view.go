@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"wirepaxos/cmd/paxoskv/store"
+	"wirepaxos/cmd/paxoskv/internal/store"
 )
 
 // Replies is the part of store.Replies that a View writes with.

@@ -9,8 +9,8 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/bootstrap"
 	"wirepaxos/paxos/internal/health"
+	"wirepaxos/paxos/internal/paths"
 	"wirepaxos/paxos/internal/wire"
-	"wirepaxos/paxos/paths"
 )
 
 // Two processes of one node. The challenges of roam.go prove that both run, and their responses say

@@ -5,7 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/paths"
+	"wirepaxos/paxos/internal/paths"
 )
 
 // Earlier releases know no standing, and follow any process that returns the token.

@@ -5,8 +5,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/paths"
 	"wirepaxos/paxos/node/internal/fakeport"
-	"wirepaxos/paxos/paths"
 )
 
 // Release 0.5.0 probes with Path messages until the first acknowledgement.

@@ -6,8 +6,8 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/found"
 	"wirepaxos/paxos/internal/longframe"
+	"wirepaxos/paxos/internal/paths"
 	"wirepaxos/paxos/internal/wire"
-	"wirepaxos/paxos/paths"
 )
 
 // Kind says what a received frame holds.

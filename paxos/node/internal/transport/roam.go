@@ -6,7 +6,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/paths"
+	"wirepaxos/paxos/internal/paths"
 )
 
 // Address migration. As in QUIC, a peer moves to a new address only after path validation by

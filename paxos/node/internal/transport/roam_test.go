@@ -10,8 +10,8 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/paths"
 	"wirepaxos/paxos/node/internal/fakeport"
-	"wirepaxos/paxos/paths"
 	"wirepaxos/paxos/seal"
 )
 

@@ -9,9 +9,9 @@ import (
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/link"
 	"wirepaxos/paxos/internal/longframe"
+	"wirepaxos/paxos/internal/paths"
 	"wirepaxos/paxos/internal/pool"
 	"wirepaxos/paxos/internal/thrifty"
-	"wirepaxos/paxos/paths"
 	"wirepaxos/paxos/seal"
 )
 

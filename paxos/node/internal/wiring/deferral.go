@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/dataplane/netdev"
+	"wirepaxos/internal/dataplane/netdev"
 )
 
 // DeferralWarning returns a warning if the interrupt deferral of a port's NIC does not suit the

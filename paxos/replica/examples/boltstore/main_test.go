@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/bench/ports"
+	"wirepaxos/internal/ports"
 	"wirepaxos/internal/seedtest"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
