@@ -4,14 +4,14 @@ import (
 	"bytes"
 	"fmt"
 
-	"wirepaxos/paxos/internal/group"
-	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/logclock"
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/pool"
-	"wirepaxos/paxos/internal/ring"
-	"wirepaxos/paxos/internal/tracker"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/logclock"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/pool"
+	"wirepaxos/paxos/internal/core/ring"
+	"wirepaxos/paxos/internal/core/tracker"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // AcceptorConfig configures an acceptor.

@@ -3,9 +3,9 @@ package paxos
 import (
 	"slices"
 
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/repair"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/repair"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // The acceptor's answers to requests about what it accepted: Prepare, Repeat (retransmission

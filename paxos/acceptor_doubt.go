@@ -1,6 +1,6 @@
 package paxos
 
-import "wirepaxos/paxos/internal/wire"
+import "wirepaxos/paxos/internal/core/wire"
 
 // A start that cuts a bad last group commit from the WAL cannot know whether the acceptor had
 // acknowledged it. The acceptor keeps its vote, but says in Promise and ReadMark that it may have

@@ -1,9 +1,9 @@
 package paxos
 
 import (
-	"wirepaxos/paxos/internal/group"
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // The acceptor's part in failure detection. It records which leader it heard last and when; the

@@ -1,6 +1,6 @@
 package paxos
 
-import "wirepaxos/paxos/internal/wire"
+import "wirepaxos/paxos/internal/core/wire"
 
 // A volume can be detached by force and attached to another machine while its process lingers. That
 // process casts no vote, since a vote needs a write. It must give no read index either, which would

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"fmt"
 
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // The write-ahead log of a durable acceptor (Members.Durable).

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // durable is an acceptor with a log in memory, and what it is configured with.

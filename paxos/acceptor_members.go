@@ -3,8 +3,8 @@ package paxos
 import (
 	"encoding/binary"
 
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // An acceptor stores the membership, forwards it to proposers that missed a change, and learns from

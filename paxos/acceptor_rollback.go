@@ -1,9 +1,9 @@
 package paxos
 
 import (
-	"wirepaxos/paxos/internal/group"
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Rollback detection. A durable acceptor checks at startup whether its WAL is older than what it

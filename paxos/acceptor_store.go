@@ -3,8 +3,8 @@ package paxos
 import (
 	"bytes"
 
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/ring"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/ring"
 )
 
 // An acceptor stores one value per instance of its window, in a ring whose size is configured

@@ -1,15 +1,15 @@
 package paxos
 
 import (
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/group"
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/window"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/window"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // The public names of the internal packages; structs.go has the structs. Their methods are at the
-// definitions, for example `go doc wirepaxos/paxos/internal/wire.Ballot`.
+// definitions, for example `go doc wirepaxos/paxos/internal/core/wire.Ballot`.
 
 type (
 	// EventKind is the kind of an Event.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"math/bits"
 
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // checker checks the promises of consensus on a bench. It sees only messages and deliveries, and

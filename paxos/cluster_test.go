@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"wirepaxos/internal/tier"
-	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/core/election"
 )
 
 var seeds = flag.Int64("seeds", 200, "how many seeds TestLongTrouble tries")

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // The fields of a Hi.

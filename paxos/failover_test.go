@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/group"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Failover in virtual time, on the network of network_test.go. A message takes up to 1 ms there.

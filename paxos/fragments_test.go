@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"testing"
 
-	"wirepaxos/paxos/internal/ring"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/ring"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Learners agree on values of many frames among small ones while frames are lost, doubled and

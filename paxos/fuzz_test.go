@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"testing"
 
-	"wirepaxos/paxos/internal/logclock"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/logclock"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // frameOf returns a frame of the bench's cluster and group.

@@ -3,7 +3,7 @@ package paxos
 import (
 	"math/bits"
 
-	"wirepaxos/paxos/internal/ring"
+	"wirepaxos/paxos/internal/core/ring"
 )
 
 // Held queues the messages of a durable acceptor until their group commit is on disk. It copies

@@ -1,8 +1,8 @@
 package paxos
 
 import (
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // backpressureRetry is the delay before delivery is retried after backpressure.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"wirepaxos/paxos/internal/lineage"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/lineage"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // branch is a learner that a test feeds a log.

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strconv"
 
-	"wirepaxos/paxos/internal/checkpoint"
-	"wirepaxos/paxos/internal/lineage"
-	"wirepaxos/paxos/internal/session"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/checkpoint"
+	"wirepaxos/paxos/internal/core/lineage"
+	"wirepaxos/paxos/internal/core/session"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // The journal and checkpoints of a durable learner (Members.Durable).

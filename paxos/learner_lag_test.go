@@ -3,7 +3,7 @@ package paxos
 import (
 	"testing"
 
-	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/core/link"
 )
 
 // The heartbeats of a new leader that has skipped instances end at the low watermark.

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"testing"
 
-	"wirepaxos/paxos/internal/level"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/level"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A checkpoint has the feature level, and replay applies each instance at its original level. A

@@ -3,7 +3,7 @@ package paxos
 import (
 	"testing"
 
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // readsOf is a learner whose only acceptor answers as the test says.

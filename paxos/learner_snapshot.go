@@ -3,10 +3,10 @@ package paxos
 import (
 	"errors"
 
-	"wirepaxos/paxos/internal/checkpoint"
-	"wirepaxos/paxos/internal/lineage"
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/session"
+	"wirepaxos/paxos/internal/core/checkpoint"
+	"wirepaxos/paxos/internal/core/lineage"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/session"
 )
 
 // Snapshot installation. A learner below the low watermark, after a long outage or at a start with

@@ -1,8 +1,8 @@
 package paxos
 
 import (
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // Delivered returns the delivered watermark, how many values were delivered, and the running hash

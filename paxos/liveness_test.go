@@ -3,8 +3,8 @@ package paxos
 import (
 	"testing"
 
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // An instance may be chosen at two ballots. A learner that forgot the value of the first takes it

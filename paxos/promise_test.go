@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"testing"
 
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A far acceptor reports a whole window in few round trips, also if pages are lost. With one

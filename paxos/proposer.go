@@ -3,18 +3,18 @@ package paxos
 import (
 	"cmp"
 
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/group"
-	"wirepaxos/paxos/internal/intake"
-	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/logclock"
-	"wirepaxos/paxos/internal/phase1"
-	"wirepaxos/paxos/internal/pool"
-	"wirepaxos/paxos/internal/reconfig"
-	"wirepaxos/paxos/internal/ring"
-	"wirepaxos/paxos/internal/tracker"
-	"wirepaxos/paxos/internal/window"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/core/intake"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/logclock"
+	"wirepaxos/paxos/internal/core/phase1"
+	"wirepaxos/paxos/internal/core/pool"
+	"wirepaxos/paxos/internal/core/reconfig"
+	"wirepaxos/paxos/internal/core/ring"
+	"wirepaxos/paxos/internal/core/tracker"
+	"wirepaxos/paxos/internal/core/window"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // BatchMode says how many values share an instance and how many messages share a frame.

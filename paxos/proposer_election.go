@@ -3,10 +3,10 @@ package paxos
 import (
 	"fmt"
 
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/group"
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Leadership: when a follower campaigns, what a leader sends to stay in office, and when it steps

@@ -1,9 +1,9 @@
 package paxos
 
 import (
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/tracker"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/tracker"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // What the proposer does with the reports of learners: it registers them, repairs their gaps, trims

@@ -1,9 +1,9 @@
 package paxos
 
 import (
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Changes of the membership and the roster. Package reconfig decides which is next.

@@ -3,9 +3,9 @@ package paxos
 import (
 	"testing"
 
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // An operator asks a leader to readmit acceptor 3, which another leader turns out to have done. The

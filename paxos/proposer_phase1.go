@@ -1,8 +1,8 @@
 package paxos
 
 import (
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // Phase 1 and recovery: the proposer collects the promises of a quorum, then proposes the reported

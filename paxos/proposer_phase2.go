@@ -3,8 +3,8 @@ package paxos
 import (
 	"cmp"
 
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Phase 2: the leader assigns instances to values, counts votes and retransmits.

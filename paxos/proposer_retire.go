@@ -1,6 +1,6 @@
 package paxos
 
-import "wirepaxos/paxos/internal/wire"
+import "wirepaxos/paxos/internal/core/wire"
 
 // The end of a membership. From wire.LevelEmptyTail on, the instances between a change and
 // Membership.From are empty, whatever was accepted there (M8). So a learner reaches From without

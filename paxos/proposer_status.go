@@ -3,8 +3,8 @@ package paxos
 import (
 	"fmt"
 
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // Leading returns this proposer's ballot, and reports whether it believes that it leads. That is

@@ -1,8 +1,8 @@
 package paxos
 
 import (
-	"wirepaxos/paxos/internal/group"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // The lists of nodes change with the roster. They only say whom a role talks to: Membership decides

@@ -5,8 +5,8 @@ import (
 	"math/rand"
 	"testing"
 
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // An acceptor counts the instances of its window that hold a value, with holes and without, however

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/level"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/level"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 func rosterOf(version uint32, ids ...NodeID) Roster {

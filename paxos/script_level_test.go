@@ -3,7 +3,7 @@ package paxos
 import (
 	"fmt"
 
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // How scripts write levels: testdata/README.md.

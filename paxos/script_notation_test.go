@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 var le = binary.LittleEndian

@@ -3,7 +3,7 @@ package paxos
 import (
 	"bytes"
 
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Tests of one role alone use the group of acceptor 1, proposer 4 and learner 6, in which one vote

@@ -8,8 +8,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"wirepaxos/paxos/internal/session"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/session"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Benchmarks of the work per message and per value, without ports and loops. Those of a receiver

@@ -3,8 +3,8 @@ package paxos
 import (
 	"testing"
 
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/session"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/session"
 )
 
 // steady is a group in steady state without a network: a client's values flow through one leader,

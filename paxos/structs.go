@@ -3,9 +3,9 @@
 package paxos
 
 import (
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/ring"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/ring"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Event is something that operators should know.

@@ -33,7 +33,7 @@ func TestAliasesShowTheirFields(t *testing.T) {
 		"DO NOT EDIT.\n\npackage paxos\n\nimport (\n")
 	names := []string{"outbox", "ring", "wire"}
 	for _, name := range names {
-		text = fmt.Appendf(text, "%q\n", "wirepaxos/paxos/internal/"+name)
+		text = fmt.Appendf(text, "%q\n", "wirepaxos/paxos/internal/core/"+name)
 	}
 	text = append(text, ")\n"...)
 	for _, name := range names {
@@ -50,7 +50,7 @@ func TestAliasesShowTheirFields(t *testing.T) {
 
 // aliasesOf returns the aliases of the public structs of an internal package.
 func aliasesOf(t *testing.T, name string) (text []byte) {
-	paths, _ := filepath.Glob("internal/" + name + "/*.go") // the pattern is valid
+	paths, _ := filepath.Glob("internal/core/" + name + "/*.go") // the pattern is valid
 	set, files := token.NewFileSet(), []*ast.File(nil)
 	for _, path := range paths {
 		file, err := parser.ParseFile(set, path, nil, parser.ParseComments)

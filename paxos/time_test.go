@@ -3,9 +3,9 @@ package paxos
 import (
 	"testing"
 
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/logclock"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/logclock"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // lastClock returns what the log has of the clock.

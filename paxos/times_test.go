@@ -3,7 +3,7 @@ package paxos
 import (
 	"testing"
 
-	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/core/election"
 )
 
 // A leader measures an instance from its first Accept on, also if it had to send it again.

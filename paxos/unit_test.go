@@ -4,9 +4,9 @@ import (
 	"math/bits"
 	"testing"
 
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/register"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/register"
+	"wirepaxos/paxos/internal/core/wire"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/zeebo/xxh3"

@@ -2,7 +2,7 @@ package client
 
 import (
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Step begins a step, handles a burst of messages, and sends what is due.

@@ -6,10 +6,10 @@ import (
 	"fmt"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/group"
-	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/pool"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/pool"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Config describes a client. Times are nanoseconds.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/core/link"
 )
 
 // newReplicaRig returns a client of replicas 1 to 3, which uses the first. rtts are the round trips

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A session begins with a session-open request, which is a value in the log. The client resends it

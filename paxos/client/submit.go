@@ -2,7 +2,7 @@ package client
 
 import (
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Begin begins a step. Values that are submitted until End leave with it.

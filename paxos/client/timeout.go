@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/rtt"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/rtt"
 )
 
 // timeouts says how long the client waits for answers. Config.Retry is the lower bound. The links'

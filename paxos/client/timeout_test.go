@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 const farTrip paxos.Time = 300e6

@@ -2,8 +2,8 @@ package client
 
 import (
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Two limits apply backpressure. Values that exceed them wait in the ring of their session, and

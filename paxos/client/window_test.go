@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/core/link"
 )
 
 func (w *window) isEmpty() bool { return w.inFlight == 0 && w.waiting == 0 }

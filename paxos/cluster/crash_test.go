@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/paxos/internal/remedy"
+	"wirepaxos/paxos/internal/shell/remedy"
 )
 
 // inode is a file of crashDisk: what was written, and what was synced.

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/atomicfile"
-	"wirepaxos/paxos/internal/paced"
-	"wirepaxos/paxos/internal/remedy"
+	"wirepaxos/paxos/internal/shell/paced"
+	"wirepaxos/paxos/internal/shell/remedy"
 )
 
 // Disk is the part of a file system that State uses. Tests and the simulator have their own.

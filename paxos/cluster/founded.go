@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // The pin is the bootstrap state of a directory's node. It is written to founded.pin, since the

@@ -12,7 +12,7 @@ import (
 
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // The right to vote.

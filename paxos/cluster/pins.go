@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // A directory can have the pins of several clusters. A disaster recovery leaves the old cluster's.

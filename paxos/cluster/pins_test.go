@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // waitingPin is founded.pin of a node that has only waited.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/core/election"
 )
 
 // A request names the desired membership, not the next step, so it is idempotent. The caller may

@@ -9,7 +9,7 @@ import (
 
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/election"
+	"wirepaxos/paxos/internal/core/election"
 )
 
 // answering returns the socket of a leader that gives these answers, and counts the requests.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // PeerStatus is the link to a process on another host. A process of release 0.2.0 acknowledges

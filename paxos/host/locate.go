@@ -14,9 +14,9 @@ import (
 
 	"wirepaxos/internal/netlist"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/found"
-	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/storage"
 )
 
 // lookupTimeout limits the lookup of one name.

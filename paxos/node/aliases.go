@@ -8,15 +8,15 @@ import (
 	"wirepaxos/internal/dataplane/capture"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/recovery"
-	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/recovery"
+	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )
 
 // The public names of internal packages. Fields and methods are documented at the definitions, for
-// example `go doc wirepaxos/paxos/internal/recovery.StateDirs`.
+// example `go doc wirepaxos/paxos/internal/shell/recovery.StateDirs`.
 
 type (
 	// Sizes are the capacities of a node's queues and buffers.

@@ -2,7 +2,7 @@ package node
 
 import (
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/internal/shell/config"
 )
 
 // CheckFile returns the error with which Found would refuse a valid file on every machine, or nil.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/found"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // F8: a node that the first cluster has claimed serves nothing, and does not vote.

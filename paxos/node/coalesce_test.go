@@ -5,8 +5,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/thrifty"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/thrifty"
 )
 
 // newReplicaRig is replica 1 of three, on a loop that sleeps. Client 4 is elsewhere.

@@ -3,8 +3,8 @@ package node
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/transport"
 )
 

@@ -46,9 +46,9 @@
 // # Disks
 //
 // With storage "memory" promises and votes are sent at once. With "wal" they wait for the group
-// commit of the acceptor's WAL, which another goroutine writes (paxos/internal/storage). Learners
+// commit of the acceptor's WAL, which another goroutine writes (package storage). Learners
 // note what they delivered in the same log, asynchronously. After a restart both resume from it. If
-// a quorum is lost, BeginAnew forces a new cluster from the rest (paxos/internal/recovery).
+// a quorum is lost, BeginAnew forces a new cluster from the rest (package recovery).
 //
 // An application's state may have gigabytes. Other goroutines write, read and restore it, and the
 // loop only relays it in small parts (package transfer).

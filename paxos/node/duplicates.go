@@ -14,7 +14,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/node/internal/transport"
 	"wirepaxos/paxos/wal"
 )

@@ -7,9 +7,9 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/group"
-	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
 

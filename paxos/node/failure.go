@@ -7,7 +7,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
 

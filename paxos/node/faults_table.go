@@ -5,9 +5,9 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/health"
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/verify"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/shell/health"
+	"wirepaxos/paxos/internal/shell/verify"
 	"wirepaxos/paxos/wal"
 )
 

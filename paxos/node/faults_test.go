@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/health"
+	"wirepaxos/paxos/internal/shell/health"
 	"wirepaxos/paxos/wal"
 )
 

@@ -3,7 +3,7 @@ package node
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // The fence keeps a cluster that was recovered from a disaster from serving beside another cluster

@@ -5,8 +5,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/group"
-	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Node 4 replaces node 3. The list says so only once the low watermark has reached the change.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/seal"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // This file has what an operator does for, and hears from, a node with an empty state directory.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/node/internal/transport"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/node/internal/roster"
 )
 

@@ -13,7 +13,7 @@ import (
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
 

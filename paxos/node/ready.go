@@ -3,7 +3,7 @@ package node
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/health"
+	"wirepaxos/paxos/internal/shell/health"
 )
 
 // minLeaderSilence is the minimum time without a leader before a node becomes unready.

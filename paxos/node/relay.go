@@ -6,9 +6,9 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/health"
-	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/health"
 )
 
 // A process relays an operator's request to the leader's, in Admin messages. The loop only copies

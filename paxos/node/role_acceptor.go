@@ -7,8 +7,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
 

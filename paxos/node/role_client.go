@@ -6,8 +6,8 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/shell/config"
 )
 
 // Source gives a client values to submit. The loop calls it, so no method may block.

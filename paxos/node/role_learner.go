@@ -5,10 +5,10 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/app"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/storage"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/app"
+	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )

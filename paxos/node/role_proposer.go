@@ -6,7 +6,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/internal/shell/config"
 	"wirepaxos/paxos/wal"
 )
 

@@ -15,7 +15,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/seal"
 	"wirepaxos/paxos/wal"
 )

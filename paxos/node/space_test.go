@@ -8,7 +8,7 @@ import (
 	"wirepaxos/internal/alloctest"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/health"
+	"wirepaxos/paxos/internal/shell/health"
 	"wirepaxos/paxos/transfer"
 )
 

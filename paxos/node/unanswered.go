@@ -9,7 +9,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // A role that gets no answer can only guess why. This file adds what the links know.

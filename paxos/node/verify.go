@@ -8,8 +8,8 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/storage"
-	"wirepaxos/paxos/internal/verify"
+	"wirepaxos/paxos/internal/shell/storage"
+	"wirepaxos/paxos/internal/shell/verify"
 	"wirepaxos/paxos/wal"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/storage"
-	"wirepaxos/paxos/internal/verify"
+	"wirepaxos/paxos/internal/shell/storage"
+	"wirepaxos/paxos/internal/shell/verify"
 )
 
 // digested is an application whose state has a digest, and has not been checked yet.

@@ -7,7 +7,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // The submitter of a large command may give up or die halfway. Replicas drop its parts once no

@@ -7,7 +7,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/shell/call"
 )
 
 // A command in the log must be applied, even if its caller has gone. So a replica admits only what

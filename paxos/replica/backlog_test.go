@@ -10,8 +10,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
-	"wirepaxos/paxos/internal/call"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/call"
 )
 
 // loaded is a replica whose state machine takes virtual time. The test is the rest of its cluster.

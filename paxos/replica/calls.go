@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/shell/call"
 )
 
 // A replica's side of Dial. The loop submits each frame of calls as one value. The applier looks

@@ -11,8 +11,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/call"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/call"
 )
 
 // callsOf returns a value with a call for each letter. A letter's sequence is its place in the

@@ -13,7 +13,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/wait"
-	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/shell/call"
 )
 
 // Client submits commands and queries from any host, and gets their results. It is safe for

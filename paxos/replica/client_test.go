@@ -19,7 +19,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/shell/call"
 	"wirepaxos/paxos/seal"
 )
 

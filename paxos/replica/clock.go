@@ -6,7 +6,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/logclock"
+	"wirepaxos/paxos/internal/core/logclock"
 )
 
 // clockBound bounds the replicated clock from above, without an entry in the log. The loop writes

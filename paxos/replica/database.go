@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/shell/storage"
 )
 
 // DiskMachine is a Machine that keeps its state in a database on disk. See "On disk" in the

@@ -17,7 +17,7 @@ import (
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // ledger is a DiskMachine that keeps the first bytes of each command. It outlives its replica.

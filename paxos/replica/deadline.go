@@ -6,7 +6,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // DeadlineMachine is a Machine that acts when a time has passed, also while nobody submits a

@@ -8,7 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/verify"
+	"wirepaxos/paxos/internal/shell/verify"
 )
 
 // VerifiedMachine is a Machine whose state the replicas compare. See "Verification" in the

@@ -8,8 +8,8 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos/delivery"
-	"wirepaxos/paxos/internal/call"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/call"
 )
 
 // EventPosition is the place of an event, the same on every replica. The zero value is that of a

@@ -1,6 +1,6 @@
 package replica
 
-import "wirepaxos/paxos/internal/call"
+import "wirepaxos/paxos/internal/shell/call"
 
 // streamEvents is a Stream's subscription.
 type streamEvents struct {

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/call"
-	"wirepaxos/paxos/internal/storage"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/call"
+	"wirepaxos/paxos/internal/shell/storage"
 )
 
 // feeder fills the ring of an applier, and never touches the state machine. It runs in Open, and

@@ -13,10 +13,10 @@ import (
 	"syscall"
 
 	"wirepaxos/paxos/host"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/found"
-	"wirepaxos/paxos/internal/remedy"
-	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/remedy"
+	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/node"
 )
 

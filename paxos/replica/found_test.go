@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // Two clusters begin at once in the same directories. Each finds its state again, in any order.

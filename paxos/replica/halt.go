@@ -8,8 +8,8 @@ import (
 	"io"
 	"time"
 
-	"wirepaxos/paxos/internal/frozen"
-	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/shell/frozen"
+	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/node"
 )
 

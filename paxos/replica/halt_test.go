@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/frozen"
+	"wirepaxos/paxos/internal/shell/frozen"
 )
 
 // endless is a journal whose checkpoints and restores can go on until their stream fails. They then

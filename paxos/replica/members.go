@@ -15,9 +15,9 @@ import (
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/call"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/call"
+	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/seal"
 )
 

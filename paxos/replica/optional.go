@@ -1,9 +1,9 @@
 package replica
 
 import (
-	"wirepaxos/paxos/internal/app"
-	"wirepaxos/paxos/internal/call"
-	"wirepaxos/paxos/internal/verify"
+	"wirepaxos/paxos/internal/shell/app"
+	"wirepaxos/paxos/internal/shell/call"
+	"wirepaxos/paxos/internal/shell/verify"
 )
 
 // The node finds these methods of its Reader and its State by type assertion.

@@ -7,7 +7,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/shell/call"
 	"wirepaxos/paxos/node"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/shell/call"
 )
 
 // ErrResultLost is the outcome of a Client's command that was applied, but whose result is gone.

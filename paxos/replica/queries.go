@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/shell/call"
 )
 
 // MaxQuery is the size of the largest query in bytes.

@@ -13,8 +13,8 @@ import (
 
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/call"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/call"
 )
 
 // counted answers a query with the number of its lines, and a number with so many bytes. It

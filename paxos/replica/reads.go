@@ -6,7 +6,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/verify"
+	"wirepaxos/paxos/internal/shell/verify"
 )
 
 // reads holds linearizable reads until their read index is delivered. It implements node.Reader.

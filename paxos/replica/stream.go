@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/shell/call"
 )
 
 // StreamWindow is the number of commands that a Stream can have open.

@@ -21,8 +21,8 @@ import (
 	"wirepaxos/internal/alloctest"
 	"wirepaxos/internal/seedtest"
 	"wirepaxos/internal/tier"
-	"wirepaxos/paxos/internal/call"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/call"
 	"wirepaxos/paxos/seal"
 )
 

@@ -9,7 +9,7 @@ import (
 	"wirepaxos/internal/atomicfile"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/shell/storage"
 )
 
 // A database has the commands of an instance that precede one that never ends, and cannot take them

@@ -6,8 +6,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/call"
-	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/shell/call"
+	"wirepaxos/paxos/internal/shell/storage"
 )
 
 // hookedLedger calls a function in each Apply.

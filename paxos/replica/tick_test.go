@@ -8,7 +8,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // dueTimers is a DeadlineMachine whose deadline needs a number of calls of Expire. Any command

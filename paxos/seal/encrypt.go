@@ -4,7 +4,7 @@ import (
 	"crypto/cipher"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // scratch has the buffers that the cipher's arguments need.

@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A leader encrypts a batch once, and ends the frame to each follower with the result. The frame's

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // sendShared returns a frame of server 1 that ends with an Accept of data, and its messages.

@@ -9,7 +9,7 @@ import (
 	"wirepaxos/internal/splitmix"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
-	"wirepaxos/paxos/internal/app"
+	"wirepaxos/paxos/internal/shell/app"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/replica"
 )

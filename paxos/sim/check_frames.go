@@ -7,7 +7,7 @@ import (
 
 	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/longframe"
+	"wirepaxos/paxos/internal/core/longframe"
 )
 
 // digests is a set of frames. It is never iterated.

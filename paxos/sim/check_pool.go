@@ -4,7 +4,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/paxos/internal/config"
+	"wirepaxos/paxos/internal/shell/config"
 )
 
 // The checker "pool": no block of a buffer pool is reused while a port or a role holds it. Freed

@@ -7,8 +7,8 @@ import (
 	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/found"
-	"wirepaxos/paxos/internal/longframe"
+	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/seal"
 	"wirepaxos/paxos/stranger"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/verify"
+	"wirepaxos/paxos/internal/shell/verify"
 	"wirepaxos/paxos/node"
 )
 

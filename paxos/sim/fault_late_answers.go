@@ -6,7 +6,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/longframe"
+	"wirepaxos/paxos/internal/core/longframe"
 )
 
 // lateAnswers withholds from a restored machine the answers that prove its rollback, for longer

@@ -2,7 +2,7 @@ package sim
 
 import (
 	"wirepaxos/internal/dataplane/simwire"
-	"wirepaxos/paxos/internal/paths"
+	"wirepaxos/paxos/internal/shell/paths"
 )
 
 // degradeLinks makes the link between two machines, in one direction, or all links much worse for a

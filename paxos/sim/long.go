@@ -2,7 +2,7 @@ package sim
 
 import (
 	"wirepaxos/internal/dataplane/simwire"
-	"wirepaxos/paxos/internal/longframe"
+	"wirepaxos/paxos/internal/core/longframe"
 )
 
 // wholeFrames makes a tap that reads frames see a long one once, when its last packet is sent. It

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node"
 )
 

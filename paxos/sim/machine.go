@@ -9,7 +9,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/seal"
 	"wirepaxos/paxos/sim/internal/check"

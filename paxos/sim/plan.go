@@ -7,7 +7,7 @@ import (
 	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/paths"
+	"wirepaxos/paxos/internal/shell/paths"
 	"wirepaxos/paxos/node"
 )
 

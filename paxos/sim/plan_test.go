@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/paths"
+	"wirepaxos/paxos/internal/shell/paths"
 )
 
 // A hundred seeds include clusters of every size and the largest values.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/shell/call"
 	"wirepaxos/paxos/replica"
 )
 

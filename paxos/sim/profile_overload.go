@@ -8,7 +8,7 @@ import (
 
 	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/shell/call"
 	"wirepaxos/paxos/replica"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/found"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // The profile "roster" is "deployed" with the members in the log (PROTOCOL.md, "The roster"). An

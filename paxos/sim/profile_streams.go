@@ -3,7 +3,7 @@ package sim
 import (
 	"encoding/binary"
 
-	"wirepaxos/paxos/internal/call"
+	"wirepaxos/paxos/internal/shell/call"
 )
 
 // The profile "streams" is the history of "callers" with remote clients that keep order, and have

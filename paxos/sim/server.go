@@ -7,8 +7,8 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/bootstrap"
-	"wirepaxos/paxos/internal/storage"
+	"wirepaxos/paxos/internal/shell/bootstrap"
+	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/seal"
 )

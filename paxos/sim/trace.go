@@ -12,9 +12,9 @@ import (
 	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
-	"wirepaxos/paxos/internal/call"
-	"wirepaxos/paxos/internal/found"
-	"wirepaxos/paxos/internal/longframe"
+	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/shell/call"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // trace records everything that happens: always as a running hash, and as text if there is a

@@ -6,7 +6,7 @@ import (
 	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/longframe"
+	"wirepaxos/paxos/internal/core/longframe"
 )
 
 // Offsets in a frame: WIRE.md, "Frame".

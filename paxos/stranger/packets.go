@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/longframe"
+	"wirepaxos/paxos/internal/core/longframe"
 )
 
 // Packets of long frames have no tag of their own, so an attacker can spoil such frames.

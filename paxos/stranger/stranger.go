@@ -16,7 +16,7 @@ package stranger
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/longframe"
+	"wirepaxos/paxos/internal/core/longframe"
 	"wirepaxos/paxos/seal"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // download receives one file of a snapshot. It requests the bytes of a sliding window, which grows

@@ -6,7 +6,7 @@ import (
 
 	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/wal"
 )
 

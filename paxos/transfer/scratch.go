@@ -4,7 +4,7 @@ import (
 	"io"
 	"os"
 
-	"wirepaxos/paxos/internal/paced"
+	"wirepaxos/paxos/internal/shell/paced"
 )
 
 // Scratch is a file without a name: nothing is left of it once it is closed or its process ends.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/app"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/app"
 	"wirepaxos/paxos/wal"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/frozen"
-	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/frozen"
 	"wirepaxos/paxos/wal"
 )
 

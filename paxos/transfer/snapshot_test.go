@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/core/link"
 )
 
 // A tail is the same in memory, in its file and across both, also behind a part from the log. It

@@ -25,7 +25,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/core/link"
 	"wirepaxos/paxos/wal"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/core/link"
 	"wirepaxos/paxos/wal"
 )
 

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/paxos/internal/paced"
+	"wirepaxos/paxos/internal/shell/paced"
 )
 
 // This file creates and discards the segments of a log on a disk. A Writer does that on another

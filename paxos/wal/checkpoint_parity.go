@@ -6,8 +6,8 @@ import (
 
 	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/checkpoint"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/checkpoint"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A checkpoint file with parity cuts the stream of checkpoint.go into blocks, each with a checksum.

@@ -14,9 +14,9 @@ import (
 
 	"wirepaxos/internal/seedtest"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/checkpoint"
-	"wirepaxos/paxos/internal/paced"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/checkpoint"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/paced"
 )
 
 // saved is a checkpoint file and what it holds.

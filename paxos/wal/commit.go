@@ -2,7 +2,7 @@ package wal
 
 import (
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/outbox"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // This file is the learner's side of a shared log. history.go reads it back.

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/paxos/internal/remedy"
+	"wirepaxos/paxos/internal/shell/remedy"
 )
 
 // isFull reports whether an operation failed for lack of disk space.

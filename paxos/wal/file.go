@@ -15,7 +15,7 @@ import (
 
 	"wirepaxos/internal/eintr"
 	"wirepaxos/internal/sys"
-	"wirepaxos/paxos/internal/paced"
+	"wirepaxos/paxos/internal/shell/paced"
 )
 
 // Files is a Store on files of a state directory: base.log-1, base.log-2 and so on. Writes bypass

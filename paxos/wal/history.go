@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // History is the part of a shared log that may have the delivered instances from some instance on.

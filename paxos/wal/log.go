@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/paced"
-	"wirepaxos/paxos/internal/pool"
+	"wirepaxos/paxos/internal/core/pool"
+	"wirepaxos/paxos/internal/shell/paced"
 )
 
 // Config configures a log.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/paced"
+	"wirepaxos/paxos/internal/shell/paced"
 )
 
 // Votes are written between the steps in which a segment is created, also after a step has failed.

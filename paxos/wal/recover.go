@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/remedy"
+	"wirepaxos/paxos/internal/shell/remedy"
 )
 
 // DamageError says that the disk has lost a part of the log, or cannot read it.

@@ -11,7 +11,7 @@ import (
 
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/paced"
+	"wirepaxos/paxos/internal/shell/paced"
 )
 
 // Scrub returns the first damage of each segment. It reads those that a start would need. The free

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/paxos/internal/remedy"
+	"wirepaxos/paxos/internal/shell/remedy"
 )
 
 // This file keeps the log from taking the disk space that its way out needs: only a checkpoint

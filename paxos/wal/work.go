@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/frozen"
+	"wirepaxos/paxos/internal/shell/frozen"
 )
 
 // Work is a background disk operation that a role waits for. Another goroutine calls Do while the

@@ -6,7 +6,7 @@ import (
 
 	"wirepaxos/internal/offheap"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/paced"
+	"wirepaxos/paxos/internal/shell/paced"
 )
 
 const (

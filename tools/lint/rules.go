@@ -145,14 +145,12 @@ var measuring = regexp.MustCompile(
 		`paxoskv/internal/kvcheck/\w+)\.go$`)
 
 // core matches the folders of the protocol: package paxos and its parts.
-var core = regexp.MustCompile(`^paxos(/internal/(checkpoint|election|group|intake|level|` +
-	`lineage|logclock|outbox|phase1|reads|reconfig|register|repair|ring|rtt|session|thrifty|` +
-	`tracker|votes|window|wire))?$`)
+var core = regexp.MustCompile(`^paxos(/internal/core/.+)?$`)
 
 // impure lists what the core must not import: time and seed are its arguments, and nothing blocks.
 var impure = []string{
-	"wirepaxos/dataplane", "wirepaxos/internal/dataplane", "golang.org/x/sys",
-	"log", "math/rand", "net", "os", "sync", "syscall", "time",
+	"wirepaxos/dataplane", "wirepaxos/internal/dataplane", "wirepaxos/paxos/internal/shell",
+	"golang.org/x/sys", "log", "math/rand", "net", "os", "sync", "syscall", "time",
 }
 
 func checkImports(s *source) []fault {
@@ -187,7 +185,7 @@ var (
 	simulated = regexp.MustCompile(`^paxos/(client|internal|node|seal|transfer|wal)/`)
 	realTime  = regexp.MustCompile(
 		`^paxos/(node/process\w*|node/internal/wiring/\w+|wal/(beside|writer)|` +
-			`internal/recovery/recovery)\.go$`)
+			`internal/shell/recovery/recovery)\.go$`)
 )
 
 // clocks are the functions that read the machine's clock.

@@ -9,9 +9,9 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/found"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // Requests that change the roster: an operator's, and those of a replica that joins or has moved.

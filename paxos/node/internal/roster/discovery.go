@@ -8,8 +8,8 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/bootstrap"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
+	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/node/internal/transport"
 	"wirepaxos/paxos/wal"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/found"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // The first words of the requests that replicas make: "join GOAL ID=ADDRESS" and "move ID=ADDRESS".

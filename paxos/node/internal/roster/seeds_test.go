@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // A member that gets a new address at each start must not fill the table with its former ones.

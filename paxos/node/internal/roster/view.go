@@ -9,8 +9,8 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // View is the cluster according to one roster. It is immutable, so any goroutine may read it.

@@ -6,8 +6,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/election"
-	"wirepaxos/paxos/internal/tracker"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/tracker"
 )
 
 // ChangeVoters advances a change of the voters by one step, on a leader. It needs no roster. It

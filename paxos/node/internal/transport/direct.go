@@ -5,9 +5,9 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/bootstrap"
-	"wirepaxos/paxos/internal/call"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
+	"wirepaxos/paxos/internal/shell/call"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // Bootstrap frames and call frames are direct: they have no stream and no link, and bypass the open

@@ -7,10 +7,10 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/bootstrap"
-	"wirepaxos/paxos/internal/health"
-	"wirepaxos/paxos/internal/paths"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/bootstrap"
+	"wirepaxos/paxos/internal/shell/health"
+	"wirepaxos/paxos/internal/shell/paths"
 )
 
 // Two processes of one node. The challenges of roam.go prove that both run, and their responses say

@@ -5,7 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/paths"
+	"wirepaxos/paxos/internal/shell/paths"
 )
 
 // Earlier releases know no standing, and follow any process that returns the token.

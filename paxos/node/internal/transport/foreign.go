@@ -4,8 +4,8 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/experiment"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/outbox"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Listed peers that belong to another cluster. Their frames cannot be authenticated, so they only

@@ -3,7 +3,7 @@ package transport
 import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // forward sends a frame on to the other processes of this host that it names. It reports

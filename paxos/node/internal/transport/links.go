@@ -8,10 +8,10 @@ import (
 	"wirepaxos/internal/portcap"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/health"
-	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/longframe"
-	"wirepaxos/paxos/internal/pool"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/core/pool"
+	"wirepaxos/paxos/internal/shell/health"
 )
 
 // This file sends the frames that package link schedules: congestion-controlled data,

@@ -7,7 +7,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/core/link"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
 

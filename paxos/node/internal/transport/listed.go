@@ -4,7 +4,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/bootstrap"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
 // A peer's listed address is the one at which it is expected: by the cluster file, the roster or

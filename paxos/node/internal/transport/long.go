@@ -3,8 +3,8 @@ package transport
 import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/longframe"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Long frames. Every frame begins in a buffer of the port. If a message does not fit and the link

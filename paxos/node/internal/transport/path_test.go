@@ -5,7 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/paths"
+	"wirepaxos/paxos/internal/shell/paths"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
 

@@ -4,7 +4,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/portcap"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/core/link"
 )
 
 const (

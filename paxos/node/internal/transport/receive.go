@@ -4,10 +4,10 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/found"
-	"wirepaxos/paxos/internal/longframe"
-	"wirepaxos/paxos/internal/paths"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/paths"
 )
 
 // Kind says what a received frame holds.

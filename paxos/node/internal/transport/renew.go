@@ -2,7 +2,7 @@ package transport
 
 import (
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/core/link"
 )
 
 // Earlier releases know only a sender's first key. A process says in its Acks that it follows

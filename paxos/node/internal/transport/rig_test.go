@@ -11,7 +11,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/core/link"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/paths"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/shell/paths"
 )
 
 // Address migration. As in QUIC, a peer moves to a new address only after path validation by

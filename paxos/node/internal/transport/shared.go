@@ -3,9 +3,9 @@ package transport
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/longframe"
-	"wirepaxos/paxos/internal/pool"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/core/pool"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Shared frames. The tail of an encrypted frame is encrypted apart from the rest, straight from the

@@ -8,9 +8,9 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/longframe"
-	"wirepaxos/paxos/internal/pool"
-	"wirepaxos/paxos/internal/wire"
+	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/core/pool"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
 

@@ -7,7 +7,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/health"
+	"wirepaxos/paxos/internal/shell/health"
 )
 
 // ReadStatus fills in a status's senders, links, multicast receivers and keys. endpoints are those

@@ -7,11 +7,11 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/link"
-	"wirepaxos/paxos/internal/longframe"
-	"wirepaxos/paxos/internal/paths"
-	"wirepaxos/paxos/internal/pool"
-	"wirepaxos/paxos/internal/thrifty"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/core/pool"
+	"wirepaxos/paxos/internal/core/thrifty"
+	"wirepaxos/paxos/internal/shell/paths"
 	"wirepaxos/paxos/seal"
 )
 

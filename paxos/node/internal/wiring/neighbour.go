@@ -12,7 +12,7 @@ import (
 	"wirepaxos/internal/connlimit"
 	"wirepaxos/internal/forksafe"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // A client on another queue of a replica's NIC cannot discover the cluster over the network. A

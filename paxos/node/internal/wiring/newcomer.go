@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"wirepaxos/internal/netlist"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/found"
+	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/found"
 )
 
 // A leader refuses a new member at an address that cannot work. It accepts a name that does not

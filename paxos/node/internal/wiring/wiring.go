@@ -12,8 +12,8 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/config"
-	"wirepaxos/paxos/internal/link"
+	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/shell/config"
 	"wirepaxos/paxos/node/internal/transport"
 )
 

@@ -1,0 +1,44 @@
+package register
+
+import (
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/core/wire"
+)
+
+// Leader is the proposer with the highest ballot that a learner has heard.
+type Leader struct {
+	ballot  wire.Ballot
+	heardAt wire.Time
+	idle    bool // it announced a heartbeat pause then
+}
+
+// HearLeader notes an Accept or Heartbeat with its sender's own ballot, and its low watermark. It
+// ignores a deposed leader, and reports false then.
+func (r *Registration) HearLeader(now wire.Time, m *wire.Message) bool {
+	l := &r.Leader
+	if m.Ballot < l.ballot {
+		return false
+	}
+	l.ballot = m.Ballot
+	l.heardAt = now
+	l.idle = m.Flags&wire.FlagIdle != 0
+	r.window.NoteLow(m.Low)
+	return true
+}
+
+// ID returns the leader; 0: none was heard.
+func (l *Leader) ID() wire.NodeID { return l.ballot.Proposer() }
+
+// HeardAfter reports whether a leader was heard after some time.
+func (l *Leader) HeardAfter(t wire.Time) bool { return l.heardAt > t }
+
+// heardWithin reports whether a leader was heard within so many leader timeouts.
+func (l *Leader) heardWithin(g *group.View, now, timeouts wire.Time) bool {
+	silence := now - l.heardAt
+	if l.idle {
+		silence -= election.IdlePause(g.LeaderTimeout)
+	}
+	return g.LeaderTimeout == 0 || silence < timeouts*g.LeaderTimeout ||
+		silence < timeouts*g.PathTimeout(l.ID())
+}

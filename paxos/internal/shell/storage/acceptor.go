@@ -1,0 +1,108 @@
+package storage
+
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/wal"
+)
+
+// AcceptorLog is an acceptor's side of the node's log, with the promises and votes that wait for
+// its group commit.
+type AcceptorLog struct {
+	*Log
+	NodeLog   *NodeLog
+	Doubt     error // why the acceptor doubts the end of its log; nil: it does not
+	Loss      *Loss
+	Held      *paxos.Held
+	rewriting bool   // a compaction is in progress
+	position  uint64 // behind the acceptor's last record
+	lease     leaseState
+
+	// A write that takes between these two times is slow. After that the disk counts as hung.
+	SlowAfter, HungAfter paxos.Time
+}
+
+// BeforeStep tells the acceptor how much it may append, and of the latest write.
+func (d *AcceptorLog) BeforeStep(a *paxos.Acceptor, out *paxos.Outbox) {
+	out.Room = d.WAL.Room()
+	d.tellWrite(a)
+	if d.rewriting {
+		a.LimitRewrite(d.WAL.RewriteRoom())
+	}
+}
+
+// AfterStep appends the records of a step, and holds out.After until they are synced. It reports
+// false if nothing waits for the disk: the caller then sends out.After at once.
+func (d *AcceptorLog) AfterStep(a *paxos.Acceptor, out *paxos.Outbox) (held bool) {
+	d.followRollback(a)
+	d.append(out.Log, a.Low())
+	if len(out.Log) > 0 {
+		d.position = d.WAL.Appended()
+	}
+	if d.Doubt != nil && !a.Doubts() {
+		d.WAL.EndDoubt()
+		d.Doubt, d.dirty = nil, true
+	}
+	switch {
+	case d.rewriting && !a.Rewriting():
+		d.rewriting = false
+		d.WAL.RewriteEnded()
+	case !d.rewriting && d.WAL.WantsRewrite():
+		d.Rewrite(a)
+	}
+	if d.Held.Len() == 0 && d.WAL.Written() >= d.position {
+		d.stamp(out.After)
+		return false
+	}
+	d.Held.Hold(out.After, d.position)
+	return true
+}
+
+// followRollback tells the log when the acceptor has found it rolled back, and when that doubt has
+// ended (W6).
+func (d *AcceptorLog) followRollback(a *paxos.Acceptor) {
+	switch marked := d.Doubt == wal.ErrRolledBack; {
+	case a.DoubtsAll() && !marked:
+		d.WAL.MarkRolledBack()
+		d.Doubt, d.dirty = wal.ErrRolledBack, true
+	case marked && !a.DoubtsAll():
+		d.WAL.SkipTo(a.NextSequence())
+	}
+}
+
+// Excuse tells the leader at once that the answer to its heartbeat waits for a slow write. Another
+// leader would need the same disks, so they are no reason for an election. Call it before
+// AfterStep.
+func (d *AcceptorLog) Excuse(now paxos.Time, out *paxos.Outbox) {
+	if waited := d.stalledFor(now); waited < d.SlowAfter || waited >= d.HungAfter {
+		return
+	}
+	for i := range out.After {
+		if heard := &out.After[i]; heard.Kind == paxos.KindHeard {
+			m := out.Send(paxos.KindRefused, heard.To) // with ReasonNone
+			m.Ballot = heard.Ballot
+			wire.SetAcceptorIdentity(m, wire.AcceptorIdentity(heard))
+		}
+	}
+}
+
+// CanRelease reports whether Release would return a message. d may be nil.
+func (d *AcceptorLog) CanRelease() bool {
+	return d != nil && d.Held.Len() > 0 && d.Held.Position() <= d.WAL.Written()
+}
+
+// Release returns the held messages whose records are synced.
+func (d *AcceptorLog) Release() []paxos.Message {
+	list := d.Held.Take(d.WAL.Written())
+	d.stamp(list)
+	return list
+}
+
+// stamp sets the acknowledged WAL position in outgoing promises and votes: see
+// paxos.Acceptor.Recall. Their join epoch is synced too, since it was logged before they were made.
+func (d *AcceptorLog) stamp(list []paxos.Message) {
+	newest := d.WAL.Newest()
+	for i := range list {
+		wire.SetWALPosition(&list[i], newest)
+	}
+}
