@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
 // The pin is the bootstrap state of a directory's node. It is written to founded.pin, since the
@@ -85,7 +85,7 @@ func (s *State) writePin(pin []byte) error {
 	if err := s.replaceFile(keyPin, writes(pin)); err != nil {
 		return err
 	}
-	if status, _ := parsePin(pin); status.Phase < found.Pinned {
+	if status, _ := parsePin(pin); status.Phase < bootstrap.Pinned {
 		return nil // a node that only waits ends no cluster
 	}
 	return s.unpinOthers(pin)

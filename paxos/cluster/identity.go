@@ -12,7 +12,7 @@ import (
 
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
 // The right to vote.
@@ -135,7 +135,7 @@ func (s *State) Objection(f *File, n Node) (string, error) {
 	initialise := fmt.Sprintf("run `wirepaxos acceptor init --state-dir %s` on this machine", s.dir)
 	switch {
 	case n.Spare && f.listedSince(n.ID) > 1:
-		return found.NewMember, nil
+		return bootstrap.NewMember, nil
 	case n.Spare && f.listedSince(n.ID) == 1: // as after a disaster recovery
 		return fmt.Sprintf("it is a spare: run `wirepaxos admin members add %d` to give it a "+
 			"vote. If that was done before, it rejoins automatically", n.ID), nil
@@ -299,7 +299,7 @@ func identities(d Disk, dir string) (held map[uint64]bool, err error) {
 // listedSince returns the version of the roster that made a node a member, or 0 if it is none. The
 // first roster only lists the nodes that are there, and gets none of them a vote.
 func (f *File) listedSince(id uint16) uint32 {
-	status, err := found.Parse(f.Charter)
+	status, err := bootstrap.Parse(f.Charter)
 	if err != nil {
 		return 0
 	}

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
 // A directory can have the pins of several clusters. A disaster recovery leaves the old cluster's.
@@ -18,18 +18,18 @@ import (
 
 // candidate is the pin of one cluster.
 type candidate struct {
-	found.Status
+	bootstrap.Status
 	text   []byte // as founded.pin has it
 	hasRun bool   // the node has voted there, or the cluster has had a leader
 }
 
 // parsePin parses a pin with its line for the checksum.
-func parsePin(data []byte) (found.Status, error) {
+func parsePin(data []byte) (bootstrap.Status, error) {
 	text := data[:max(0, bytes.LastIndex(data, []byte("crc32c=")))]
 	if !bytes.Equal(data, withSum(text)) {
-		return found.Status{}, errors.New("checksum mismatch")
+		return bootstrap.Status{}, errors.New("checksum mismatch")
 	}
-	return found.Parse(text)
+	return bootstrap.Parse(text)
 }
 
 // choosePin returns the pin that counts, or nil if there is none. file is the content of

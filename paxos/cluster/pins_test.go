@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
 // waitingPin is founded.pin of a node that has only waited.
-var waitingPin = withSum(found.Status{ID: 3, Identity: 5,
-	Charter: found.Charter{Servers: []found.Server{{ID: 3, Address: "here"}}}}.Encode())
+var waitingPin = withSum(bootstrap.Status{ID: 3, Identity: 5,
+	Charter: bootstrap.Charter{Servers: []bootstrap.Server{{ID: 3, Address: "here"}}}}.Encode())
 
 // leave writes a file as an earlier process has left it.
 func leave(t *testing.T, s *State, ending string, data []byte) {
@@ -19,7 +19,7 @@ func leave(t *testing.T, s *State, ending string, data []byte) {
 // secondCluster leaves the record of cluster 5, which was bootstrapped after cluster 7.
 func secondCluster(t *testing.T, d Disk, values map[string]string) {
 	s := NewState(d, "dir", 5, 1, 3)
-	values[keyPin] = pinOf(5, found.Origin{Root: 5, Born: 200})
+	values[keyPin] = pinOf(5, bootstrap.Origin{Root: 5, Born: 200})
 	leave(t, s, copyEndings[0], encodeRecord(s.base, 1, values))
 }
 
@@ -37,7 +37,7 @@ func TestRealStateOutranksWaiting(t *testing.T) {
 			leave(t, nodeOn(d), unpinnedEnding, nil)
 		},
 		"a cluster that has not begun": func(d Disk) {
-			leave(t, foundedOn(d), keyPin, withSum([]byte(pinOf(5, found.Origin{}))))
+			leave(t, foundedOn(d), keyPin, withSum([]byte(pinOf(5, bootstrap.Origin{}))))
 		},
 		"a cluster in which nobody has voted": func(d Disk) {
 			secondCluster(t, d, map[string]string{})

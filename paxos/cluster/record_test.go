@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
 const (
@@ -26,13 +26,13 @@ const (
 	testVerify   = "health=2\n"
 )
 
-var testPin = pinOf(7, found.Origin{Root: 7, Born: 100})
+var testPin = pinOf(7, bootstrap.Origin{Root: 7, Born: 100})
 
 // pinOf returns the pin of node 3, which has founded a cluster alone.
-func pinOf(cluster uint64, o found.Origin) string {
-	own := found.Server{ID: 3, Identity: testIdentity, Address: "here"}
-	s := found.Status{Phase: found.Begun, ID: 3, Identity: testIdentity,
-		Charter: found.Charter{Cluster: cluster, Servers: []found.Server{own}, Origin: o}}
+func pinOf(cluster uint64, o bootstrap.Origin) string {
+	own := bootstrap.Server{ID: 3, Identity: testIdentity, Address: "here"}
+	s := bootstrap.Status{Phase: bootstrap.Begun, ID: 3, Identity: testIdentity,
+		Charter: bootstrap.Charter{Cluster: cluster, Servers: []bootstrap.Server{own}, Origin: o}}
 	return string(s.Encode())
 }
 
@@ -348,7 +348,8 @@ func TestRecordsThatAreNotLost(t *testing.T) {
 // After a disaster recovery no loss takes a node back to its old cluster.
 func TestPinOfAnEndedCluster(t *testing.T) {
 	f, next := recordFile(StorageWAL), recordFile(StorageWAL)
-	next.Cluster, next.Charter = 9, []byte(pinOf(9, found.Origin{Root: 7, Parent: 7, Born: 200}))
+	next.Cluster, next.Charter = 9, []byte(pinOf(9, bootstrap.Origin{Root: 7, Parent: 7,
+		Born: 200}))
 	pin := withSum(next.Charter)
 	atEveryCut(format2Disk(t, f),
 		func(d *crashDisk) {

@@ -14,8 +14,8 @@ import (
 
 	"wirepaxos/internal/netlist"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/internal/shell/storage"
 )
 
@@ -64,7 +64,7 @@ func LocateWith(ctx context.Context, f *cluster.File, id uint16, iface,
 		return located, nil
 	}
 	address := config.AddressOf(f, last)
-	last.ID = found.Charter{Servers: config.Servers(f)}.At(address).ID
+	last.ID = bootstrap.Charter{Servers: config.Servers(f)}.At(address).ID
 	if last.ID == 0 {
 		for last.ID = 1; slices.ContainsFunc(f.Nodes,
 			func(n cluster.Node) bool { return n.ID == last.ID }); {
@@ -87,7 +87,7 @@ func lastNode(stateDir string) (n cluster.Node, known bool) {
 		return n, false
 	}
 	pin.Close()
-	if kept == nil || kept.Phase < found.Pinned {
+	if kept == nil || kept.Phase < bootstrap.Pinned {
 		return n, false
 	}
 	n, err = config.ParseAddress(kept.Node(kept.ID).Address, 0)

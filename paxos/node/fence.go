@@ -3,27 +3,27 @@ package node
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
 // The fence keeps a cluster that was recovered from a disaster from serving beside another cluster
-// with the same past. Package found has its rules.
+// with the same past. Package bootstrap has its rules.
 
 // addFence sets up the fence, if the cluster was bootstrapped and has had a disaster recovery.
 func (n *Node) addFence(c *Config) {
-	self, err := found.Parse(c.File.Charter)
+	self, err := bootstrap.Parse(c.File.Charter)
 	if err != nil || !self.IsRecovered() {
 		return
 	}
 	for _, r := range n.roles.acceptors {
-		n.fence, n.fenced = found.NewFence(self, c.Draw), r.localRole
+		n.fence, n.fenced = bootstrap.NewFence(self, c.Draw), r.localRole
 	}
 }
 
 // tickFence asks the other replicas for their cluster, and reports a rival.
 func (n *Node) tickFence() {
 	s, before := n.fenced, n.fence.Rival()
-	n.fence.Tick(n.now, n.voters(), func(h found.Header) { n.net.SendBootstrap(h, nil) })
+	n.fence.Tick(n.now, n.voters(), func(h bootstrap.Header) { n.net.SendBootstrap(h, nil) })
 	if n.fence.Rival() != before {
 		n.hooks.notice(Notice{Node: s.node, Role: s.kind,
 			Event: paxos.Event{Kind: paxos.EventFenced, Node: n.fence.Rival()}})

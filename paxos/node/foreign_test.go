@@ -10,7 +10,7 @@ import (
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/seal"
 )
@@ -160,7 +160,7 @@ func TestRecoveredSeparately(t *testing.T) {
 func TestFenceLetsTheRollbackCheckPass(t *testing.T) {
 	r := newRig(t, rigFile(t), "m", nil)
 	n, s := r.node, r.roleOf(acceptor3, cluster.Acceptor)
-	n.fence, n.fenced = found.NewFence(found.Status{}, sys.Random), s
+	n.fence, n.fenced = bootstrap.NewFence(bootstrap.Status{}, sys.Random), s
 	s.owner.acceptor.unmarked = false
 	for _, k := range []paxos.Kind{paxos.KindAccept, paxos.KindWord, paxos.KindRead} {
 		s.inbox = append(s.inbox, paxos.Message{Kind: k, From: proposer9})

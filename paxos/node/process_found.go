@@ -17,7 +17,6 @@ import (
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/node/internal/wiring"
 	"wirepaxos/paxos/seal"
@@ -63,7 +62,7 @@ func Found(ctx context.Context, s Spec, noFound bool) (Spec, error) {
 	}
 	w := &founding{spec: s}
 	defer w.spec.queueLog().Flush()
-	c := bootstrap.Config{File: s.File, Node: me.ID, NoFound: noFound, Join: s.Join,
+	c := storage.BootstrapConfig{File: s.File, Node: me.ID, NoFound: noFound, Join: s.Join,
 		Permitted: s.Bootstrap, Draw: sys.Random, Warn: w.spec.warn,
 		Now: func() uint64 { return uint64(time.Now().UnixMilli()) }}
 	if me.Roles != cluster.Client {
@@ -76,7 +75,7 @@ func Found(ctx context.Context, s Spec, noFound bool) (Spec, error) {
 			return s, err
 		}
 	}
-	w.Run, err = bootstrap.New(c)
+	w.Bootstrap, err = storage.ResumeBootstrap(c)
 	outcome := control.BootstrapExists
 	if err == nil && !w.Done() {
 		err = w.wait(ctx)
@@ -109,9 +108,9 @@ func checkKey(s Spec) error {
 
 // checkStopped returns the error that Open would have if the directory's node runs at another
 // address. The bootstrap would first record a move that never happens.
-func checkStopped(s Spec, kept *found.Status) error {
+func checkStopped(s Spec, kept *bootstrap.Status) error {
 	list, err := config.Charter(s.File)
-	if err != nil || kept == nil || kept.Phase != found.Begun ||
+	if err != nil || kept == nil || kept.Phase != bootstrap.Begun ||
 		kept.Node(kept.ID).Address == list.Node(s.Nodes[0]).Address {
 		return err
 	}
@@ -148,7 +147,7 @@ func checkLoops(s Spec, me cluster.Node) error {
 
 // founding gives a bootstrap.Run the network, the keys and the clock of this machine.
 type founding struct {
-	*bootstrap.Run
+	*storage.Bootstrap
 	spec       Spec
 	guard      *seal.Guard // nil: it has no keys
 	loadKeys   func() (seal.Keys, error)
@@ -205,7 +204,7 @@ func (w *founding) wait(ctx context.Context) (err error) {
 }
 
 var errNoNetwork = fmt.Errorf("the bootstrap needs a network with frames of %d bytes: raise "+
-	"mtu, or write a cluster file with identities", found.FrameSize)
+	"mtu, or write a cluster file with identities", bootstrap.FrameSize)
 
 // open opens the port of the first group, with the other replicas as its peers.
 func (w *founding) open() error {
@@ -232,7 +231,7 @@ func (w *founding) open() error {
 	if err != nil {
 		return err
 	}
-	if len(wires.Ports) == 0 || wires.Ports[0].MTU() < found.FrameSize {
+	if len(wires.Ports) == 0 || wires.Ports[0].MTU() < bootstrap.FrameSize {
 		wires.Close()
 		return fmt.Errorf("%s: %w", s.File.Name, errNoNetwork)
 	}

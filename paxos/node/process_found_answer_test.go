@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/seal"
 )
 
@@ -52,7 +52,8 @@ func (s *site) alone() (p *Process, unlisted *net.UDPConn, ask func(frame []byte
 }
 
 func question(g *seal.Guard) []byte {
-	return found.Write(make([]byte, found.FrameSize), found.Header{Nonce: 7, Group: 1}, nil, g)
+	return bootstrap.Write(make([]byte, bootstrap.FrameSize), bootstrap.Header{Nonce: 7, Group: 1},
+		nil, g)
 }
 
 func TestAnsweringAllocatesNothing(t *testing.T) {
@@ -60,15 +61,15 @@ func TestAnsweringAllocatesNothing(t *testing.T) {
 	s.writeKey(keys)
 	p, unlisted, ask := s.alone()
 	g := seal.New(seal.Config{Keys: keys})
-	asked, answer := question(g), make([]byte, found.FrameSize)
+	asked, answer := question(g), make([]byte, bootstrap.FrameSize)
 	allocations := testing.AllocsPerRun(100, func() {
 		ask(asked)
 		if _, err := unlisted.Read(answer); err != nil {
 			t.Fatal(err)
 		}
 	})
-	h, text, drop := found.Read(answer, 1, g)
-	status, err := found.Parse(text)
+	h, text, drop := bootstrap.Read(answer, 1, g)
+	status, err := bootstrap.Parse(text)
 	if allocations != 0 || drop != paxos.DropNone || err != nil || h.Nonce != 7 ||
 		status.Cluster != p.spec.File.Cluster {
 		t.Errorf("%v allocations; answer %+v, %q, %v", allocations, h, text, drop)
@@ -96,15 +97,15 @@ func TestFounderIgnoresClientKeys(t *testing.T) {
 	list, _ := config.Charter(spec.File)
 	list.Servers[1].Identity = 5
 	m, g := s.start(spec, false), seal.New(seal.Config{Keys: keys})
-	frame := make([]byte, found.FrameSize)
+	frame := make([]byte, bootstrap.FrameSize)
 	if _, err := other.Read(frame); err != nil {
 		t.Fatal(err)
 	}
-	h, _, _ := found.Read(frame, 1, g)
+	h, _, _ := bootstrap.Read(frame, 1, g)
 	for _, owner := range []paxos.NodeID{siteClient, 0} {
 		h.Owner, list.Cluster = owner, 100+uint64(owner)
-		text := found.Status{Phase: found.Begun, ID: 2, Identity: 5, Charter: list}.Encode()
-		_, _ = other.WriteToUDPAddrPort(found.Write(frame, h.Reply(), text, g), s.address(1))
+		text := bootstrap.Status{Phase: bootstrap.Begun, ID: 2, Identity: 5, Charter: list}.Encode()
+		_, _ = other.WriteToUDPAddrPort(bootstrap.Write(frame, h.Reply(), text, g), s.address(1))
 	}
 	if err := s.returned(m); err != nil || m.spec.File.Cluster != 100 {
 		t.Errorf("cluster %d, %v", m.spec.File.Cluster, err)
@@ -154,12 +155,12 @@ func TestClientTakesTheServersOfTheCharter(t *testing.T) {
 	s := newSite(t)
 	given := s.spec(siteClient, 1).File
 	list, _ := config.Charter(given)
-	c := found.Charter{Cluster: 9, Servers: []found.Server{{ID: 1, Identity: 5,
+	c := bootstrap.Charter{Cluster: 9, Servers: []bootstrap.Server{{ID: 1, Identity: 5,
 		Address: list.Servers[0].Address}}}
 	for i, proposers := range []int{2, 3, 4, 5, 6, 7, 1} { // in the end some must have left
 		c.Servers = append(c.Servers,
-			found.Server{ID: uint16(10 + i), Address: fmt.Sprint("kv", i)})
-		f, err := config.Complete(given, list, found.Status{Charter: c})
+			bootstrap.Server{ID: uint16(10 + i), Address: fmt.Sprint("kv", i)})
+		f, err := config.Complete(given, list, bootstrap.Status{Charter: c})
 		if err != nil || len(f.Proposers()) != proposers {
 			t.Fatalf("%d servers: %v in\n%s", len(c.Servers), err, f.Encode())
 		}

@@ -6,7 +6,7 @@ import (
 
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
 // This file has what an operator does for, and hears from, a node with an empty state directory.
@@ -25,7 +25,7 @@ func (w *founding) progress(waits string) control.Bootstrap {
 	case w.NoFound:
 		state = control.BootstrapForbidden
 	}
-	if state == control.BootstrapWaits && !w.MayFound() && w.Status().Phase < found.Pinned {
+	if state == control.BootstrapWaits && !w.MayFound() && w.Status().Phase < bootstrap.Pinned {
 		waits = "" // the request has yet to take effect
 	}
 	return control.Bootstrap{State: state, Text: waits}
@@ -34,7 +34,7 @@ func (w *founding) progress(waits string) control.Bootstrap {
 // adviseBootstrap returns the sentences that say how a new cluster begins, or "" if the node has
 // no use for a permission.
 func (w *founding) adviseBootstrap() string {
-	isUndecided := w.Address != "" && w.Status().Phase < found.Pinned && !w.HearsCluster()
+	isUndecided := w.Address != "" && w.Status().Phase < bootstrap.Pinned && !w.HearsCluster()
 	if !isUndecided || w.NoFound || w.MayFound() {
 		return ""
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/node/internal/transport"
 )
 
@@ -70,7 +70,7 @@ func (p *Process) logNoVote(id paxos.NodeID, reason string) {
 	line := fmt.Sprintf("node %d is catching up, and will vote afterwards", id)
 	s := &p.spec
 	switch {
-	case reason != found.NewMember:
+	case reason != bootstrap.NewMember:
 		s.warn("acceptor %d does not vote: %s", id, reason)
 	case s.Log != nil:
 		s.Log.Info(line)

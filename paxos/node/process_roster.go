@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/node/internal/roster"
 )
 
@@ -62,7 +62,7 @@ func (p *Process) checkNewAddress(t roster.Target) error {
 		return nil
 	}
 	v := p.node.roster.View()
-	return v.CheckNewcomer(t, func(address string, members []found.Server) error {
+	return v.CheckNewcomer(t, func(address string, members []bootstrap.Server) error {
 		if p.names == nil {
 			return nil
 		}

@@ -15,7 +15,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/seal"
 	"wirepaxos/paxos/wal"
 )
@@ -286,7 +286,7 @@ func TestQuestionsAllocateNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	n, buffer := p.node, make([]byte, found.FrameSize)
+	n, buffer := p.node, make([]byte, bootstrap.FrameSize)
 	// Its log may have a later roster, whose view would allocate.
 	n.disk.startWrite = func(*wal.Work) {}
 	other, guard := s.listen(2), seal.New(seal.Config{Keys: keys})
@@ -294,9 +294,9 @@ func TestQuestionsAllocateNothing(t *testing.T) {
 		n.now += 1e9 // the next round of questions is due
 		n.roster.Tick(n.now, false)
 		_, err := other.Read(buffer)
-		h, _, _ := found.Read(buffer, 1, guard)
-		for _, h := range [...]found.Header{{Group: 1, From: 2}, h.Reply()} {
-			frame := found.Write(buffer, h, all[1].spec.File.Charter, guard)
+		h, _, _ := bootstrap.Read(buffer, 1, guard)
+		for _, h := range [...]bootstrap.Header{{Group: 1, From: 2}, h.Reply()} {
+			frame := bootstrap.Write(buffer, h, all[1].spec.File.Charter, guard)
 			if err == nil {
 				_, err = other.WriteToUDPAddrPort(frame, s.address(1))
 			}

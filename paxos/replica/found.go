@@ -13,8 +13,8 @@ import (
 	"syscall"
 
 	"wirepaxos/paxos/host"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/internal/shell/remedy"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/node"
@@ -71,7 +71,7 @@ func OpenContext(ctx context.Context, c Config) (r *Replica, err error) {
 // is locked, or not on disk yet.
 var (
 	openingMu sync.Mutex
-	opening   = map[string]found.Charter{}
+	opening   = map[string]bootstrap.Charter{}
 )
 
 // claimDirectory moves c to a subdirectory if another cluster has its state directory. Call release
@@ -119,11 +119,11 @@ func claimDirectory(c *Config) (release func(), err error) {
 
 // isAnother reports whether two lists are of different clusters. A changed group alone has no
 // effect on a cluster, and neither have new addresses alone.
-func isAnother(a, b found.Charter) bool {
+func isAnother(a, b bootstrap.Charter) bool {
 	sameGroup := func(setting string) bool {
 		return strings.HasPrefix(setting, "group=") && slices.Contains(b.Settings, setting)
 	}
-	sameAddress := func(s found.Server) bool { return b.At(s.Address).ID != 0 }
+	sameAddress := func(s bootstrap.Server) bool { return b.At(s.Address).ID != 0 }
 	return !slices.ContainsFunc(a.Settings, sameGroup) &&
 		!slices.ContainsFunc(a.Servers, sameAddress)
 }

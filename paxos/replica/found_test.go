@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 )
 
 // Two clusters begin at once in the same directories. Each finds its state again, in any order.
@@ -61,7 +61,7 @@ func TestGroupsShareDirectories(t *testing.T) {
 
 // Neither a changed group nor new addresses make a replica leave its state behind.
 func TestOneChangeIsTheSameCluster(t *testing.T) {
-	list := func(peers, group string) found.Charter {
+	list := func(peers, group string) bootstrap.Charter {
 		f, err := cluster.FromPeers(peers, group)
 		must(t, err)
 		c, err := config.Charter(f)

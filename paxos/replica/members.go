@@ -15,9 +15,9 @@ import (
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/call"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/seal"
 )
 
@@ -143,14 +143,14 @@ func (m *members) ask() {
 	c := m.client
 	flags, answers := c.caller.Heard()
 	if !answers || flags&call.Lists != 0 || m.keys.OnlyCalls() || m.file.Cluster != 0 || c.closed ||
-		c.port.MTU() < found.FrameSize {
+		c.port.MTU() < bootstrap.FrameSize {
 		return
 	}
 	if m.guard == nil {
 		m.guard = seal.New(seal.Config{Keys: m.keys})
 	}
-	query := found.Write(make([]byte, found.FrameSize),
-		found.Header{Nonce: m.nonce, Group: paxos.Group(m.file.Group)}, nil, m.guard)
+	query := bootstrap.Write(make([]byte, bootstrap.FrameSize),
+		bootstrap.Header{Nonce: m.nonce, Group: paxos.Group(m.file.Group)}, nil, m.guard)
 	for i := range m.peers {
 		mayKnowLeader := flags&call.Leads == 0 && m.peers[i] != (dataplane.Addr{})
 		if i == c.caller.Via() || mayKnowLeader {
@@ -162,15 +162,16 @@ func (m *members) ask() {
 
 // receive takes the members from a bootstrap reply. Any other frame is dropped.
 func (m *members) receive(frame []byte) {
-	if m.guard == nil || !found.Is(frame) {
+	if m.guard == nil || !bootstrap.Is(frame) {
 		return
 	}
-	h, text, drop := found.Read(frame, paxos.Group(m.file.Group), m.guard)
+	h, text, drop := bootstrap.Read(frame, paxos.Group(m.file.Group), m.guard)
 	if drop != paxos.DropNone || !h.Answer || h.Nonce != m.nonce || h.Owner != 0 {
 		return
 	}
-	s, err := found.Parse(text)
-	if err != nil || s.Phase != found.Begun || !m.client.caller.Accepts(paxos.Cluster(s.Cluster)) {
+	s, err := bootstrap.Parse(text)
+	if err != nil || s.Phase != bootstrap.Begun ||
+		!m.client.caller.Accepts(paxos.Cluster(s.Cluster)) {
 		return
 	}
 	var addresses []string

@@ -8,7 +8,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/longframe"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/seal"
 	"wirepaxos/paxos/stranger"
 )
@@ -42,7 +42,7 @@ func newHostile(w *world, seed uint64) (h hostile) {
 		}
 	})
 	w.net.Tap(wholeFrames(func(e simwire.TapEvent) {
-		if found.Is(e.Data) { // it has no nonce, and is not encrypted
+		if bootstrap.Is(e.Data) { // it has no nonce, and is not encrypted
 			return
 		}
 		// what others forward stays within their host, and may be forged

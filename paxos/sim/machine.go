@@ -9,7 +9,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/seal"
 	"wirepaxos/paxos/sim/internal/check"
@@ -25,10 +25,10 @@ type machine struct {
 	nic      int // the address of the machine whose NIC it uses: mostly its own
 	endpoint cluster.Endpoint
 	ids      []uint16
-	file     *cluster.File // that it starts with
-	joined   found.Status  // what it knew of the roster when its disk was new
-	keys     seal.Keys     // cluster keys that it starts with; nil: frames are unauthenticated
-	random   random        // for incarnations and delays
+	file     *cluster.File    // that it starts with
+	joined   bootstrap.Status // what it knew of the roster when its disk was new
+	keys     seal.Keys        // cluster keys that it starts with; nil: frames are unauthenticated
+	random   random           // for incarnations and delays
 	clock    clock
 	disk     *disk
 	diskLost bool  // since the last start

@@ -8,8 +8,8 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 )
 
 // The profile "roster" is "deployed" with the members in the log (PROTOCOL.md, "The roster"). An
@@ -41,8 +41,8 @@ func (c *plan) placeRoster() {
 // roster, as from the answers of the members.
 func (m *machine) listedFile() *cluster.File {
 	f := m.w.plan.file
-	first := found.Status{Phase: found.Begun, ID: m.ids[0], Identity: 1,
-		Charter: found.Charter{Cluster: f.Cluster, Servers: config.Servers(f)}}
+	first := bootstrap.Status{Phase: bootstrap.Begun, ID: m.ids[0], Identity: 1,
+		Charter: bootstrap.Charter{Cluster: f.Cluster, Servers: config.Servers(f)}}
 	for i, n := range f.Acceptors() {
 		first.Servers[i].Identity = n.Identity
 	}
@@ -56,7 +56,7 @@ func (m *machine) listedFile() *cluster.File {
 	state, _ := m.state(m.ids[0]) // it never fails
 	if pin, err := state.Open("pin"); err == nil {
 		text, _ := io.ReadAll(pin) // it is in memory
-		if kept, err := found.Parse(text); err == nil {
+		if kept, err := bootstrap.Parse(text); err == nil {
 			s = kept
 		}
 	}

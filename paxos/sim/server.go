@@ -7,7 +7,6 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/seal"
@@ -20,11 +19,11 @@ type server struct {
 	h    *history
 	line commandLine
 
-	founding *bootstrap.Run // nil: it is off, or runs its roles
-	waitsOn  *addressedPort // the port of founding
-	app      *ledger        // of the running process
-	visit    *visit         // of a visitor, in place of app
-	astray   bool           // it runs another cluster than the members do
+	founding *storage.Bootstrap // nil: it is off, or runs its roles
+	waitsOn  *addressedPort     // the port of founding
+	app      *ledger            // of the running process
+	visit    *visit             // of a visitor, in place of app
+	astray   bool               // it runs another cluster than the members do
 
 	votedWith *disk // the disk that it had when it was last seen to vote
 
@@ -51,16 +50,16 @@ func (v *server) boot() {
 	v.w.trace.event(v.machine, "starts with %+v", v.line)
 	v.clock.restart()
 	f, err := cluster.FromPeers(v.line.peers, v.w.plan.settings...)
-	c := bootstrap.Config{File: f, Node: v.line.id, NoFound: v.line.noFound, Draw: v.draw,
+	c := storage.BootstrapConfig{File: f, Node: v.line.id, NoFound: v.line.noFound, Draw: v.draw,
 		Permitted: v.line.bootstrap,
 		Now:       func() uint64 { return 1 + uint64(v.w.now/ms) },
 		Warn:      func(format string, args ...any) { v.w.trace.event(v.machine, format, args...) }}
 	if err == nil && v.visit == nil {
 		c.Pin, c.Kept, err = storage.ReadPin(v.founded())
 	}
-	var r *bootstrap.Run
+	var r *storage.Bootstrap
 	if err == nil {
-		r, err = bootstrap.New(c)
+		r, err = storage.ResumeBootstrap(c)
 	}
 	if err == nil && r.Done() {
 		err = v.open(r)
@@ -88,7 +87,7 @@ func (v *server) checkStart(err error) {
 }
 
 // connect lets a bootstrap talk to the servers of its list.
-func (v *server) connect(r *bootstrap.Run, f *cluster.File) {
+func (v *server) connect(r *storage.Bootstrap, f *cluster.File) {
 	far := otherEndpoints(f, v.line.id)
 	var peers []dataplane.Peer
 	for _, n := range r.List.Servers {
@@ -112,7 +111,7 @@ func otherEndpoints(f *cluster.File, id uint16) []cluster.Endpoint {
 }
 
 // stepFounding polls a bootstrap until it is done, and then starts the roles.
-func (v *server) stepFounding(r *bootstrap.Run) {
+func (v *server) stepFounding(r *storage.Bootstrap) {
 	if v.founding != r {
 		return
 	}
@@ -133,7 +132,7 @@ func (v *server) stepFounding(r *bootstrap.Run) {
 }
 
 // open starts the roles, as node.Open does.
-func (v *server) open(r *bootstrap.Run) error {
+func (v *server) open(r *storage.Bootstrap) error {
 	f, id, err := r.Result()
 	if err != nil {
 		return err

@@ -13,8 +13,8 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/call"
-	"wirepaxos/paxos/internal/shell/found"
 )
 
 // trace records everything that happens: always as a running hash, and as text if there is a
@@ -89,7 +89,7 @@ func (w *world) parse(frame []byte) (h paxos.FrameHeader, messages []byte, drop 
 
 // messages describes the messages of a frame.
 func (t *trace) messages(data []byte) (text string) {
-	if found.Is(data) {
+	if bootstrap.Is(data) {
 		return " founding frame"
 	}
 	if call.Is(data) {

@@ -7,7 +7,6 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/wire"
-	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/seal"
 )
 
@@ -52,7 +51,7 @@ func (r *Run) Step(now paxos.Time) (idle bool, err error) {
 	frames := r.rx[:r.port.RxBurst(r.rx[:])]
 	defer r.port.Free(frames)
 	for i := 0; i < len(frames) && err == nil; i++ {
-		if found.Is(frames[i].Data) {
+		if Is(frames[i].Data) {
 			err = r.handle(now, &frames[i])
 		} else if _, ok := wire.ParseAny(frames[i].Data); ok {
 			r.listenFor = max(r.listenFor, listenLong)
@@ -102,20 +101,20 @@ func (r *Run) ask(peer dataplane.Peer, i int) {
 	r.send(peer, h, text)
 }
 
-func (r *Run) question(index uint8, to paxos.NodeID) found.Header {
-	return found.Header{Nonce: r.Nonce(), Index: index, Owner: r.owner,
-		Group: paxos.Group(r.config.File.Group), From: paxos.NodeID(r.config.Node), To: to}
+func (r *Run) question(index uint8, to paxos.NodeID) Header {
+	return Header{Nonce: r.Nonce(), Index: index, Owner: r.owner,
+		Group: r.config.Group, From: r.config.Node, To: to}
 }
 
 // handle answers a question, or takes an answer.
 func (r *Run) handle(now paxos.Time, f *dataplane.Frame) error {
-	h, text, drop := found.Read(f.Data, paxos.Group(r.config.File.Group), r.guard)
-	unlisted := f.Peer == r.unknown && r.config.Pin != nil && h.Owner == 0
+	h, text, drop := Read(f.Data, r.config.Group, r.guard)
+	unlisted := f.Peer == r.unknown && !r.isClient() && h.Owner == 0
 	fromMember := unlisted && !h.Answer && h.Roster != 0
 	translated := r.translatedSender(f, h)
 	if r.guard == nil && f.Peer == r.unknown && translated < 0 {
 		from := r.roamer.Source(f)
-		mayClaim := fromMember || unlisted && h.Answer && h.Index == found.Unlisted
+		mayClaim := fromMember || unlisted && h.Answer && h.Index == Unlisted
 		if from.IP.IsValid() && (!mayClaim || IsPublic(from)) {
 			drop = cmp.Or(drop, paxos.DropSource)
 		}
@@ -133,7 +132,7 @@ func (r *Run) handle(now paxos.Time, f *dataplane.Frame) error {
 	case !h.Answer:
 		r.answer(f, h, fromMember)
 	case h.Owner == r.owner: // a replica ignores replies under a client's key
-		answer, err := found.Parse(text)
+		answer, err := Parse(text)
 		if err != nil {
 			r.refused = cmp.Or(r.refused, paxos.DropMessage)
 			return nil
@@ -151,12 +150,12 @@ func (r *Run) handle(now paxos.Time, f *dataplane.Frame) error {
 
 // answer replies to a question. It asks an unlisted member of a cluster back in place of the
 // answer, so that nothing is amplified.
-func (r *Run) answer(f *dataplane.Frame, h found.Header, fromMember bool) {
-	if r.config.Pin == nil || !turnTo(r.roamer, r.unknown, f) {
+func (r *Run) answer(f *dataplane.Frame, h Header, fromMember bool) {
+	if r.isClient() || !turnTo(r.roamer, r.unknown, f) {
 		return
 	}
 	if fromMember {
-		r.send(f.Peer, r.question(found.Unlisted, h.From), nil)
+		r.send(f.Peer, r.question(Unlisted, h.From), nil)
 	} else {
 		status, reply := r.Status(), h.Reply()
 		reply.Permits = status.Permits
@@ -180,18 +179,18 @@ func turnTo(port dataplane.Roamer, unknown dataplane.Peer, f *dataplane.Frame) b
 	return f.Peer != unknown || port.SetPeerAddr(unknown, port.Source(f))
 }
 
-func (r *Run) send(to dataplane.Peer, h found.Header, text []byte) {
+func (r *Run) send(to dataplane.Peer, h Header, text []byte) {
 	Send(r.port, &r.tx, to, h, text, r.guard)
 }
 
 // Send sends a bootstrap frame at once, by way of the scratch burst one. It drops the frame if the
 // port is full: questions are repeated. It does not allocate.
-func Send(port dataplane.Port, one *[1]dataplane.Frame, to dataplane.Peer, h found.Header,
+func Send(port dataplane.Port, one *[1]dataplane.Frame, to dataplane.Peer, h Header,
 	text []byte, g *seal.Guard) {
-	if port.MTU() < found.FrameSize || port.Alloc(one[:]) == 0 {
+	if port.MTU() < FrameSize || port.Alloc(one[:]) == 0 {
 		return
 	}
-	one[0].Peer, one[0].Data = to, found.Write(one[0].Data, h, text, g)
+	one[0].Peer, one[0].Data = to, Write(one[0].Data, h, text, g)
 	if port.TxBurst(one[:]) == 0 {
 		port.Free(one[:])
 	}

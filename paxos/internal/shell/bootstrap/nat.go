@@ -5,7 +5,6 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/internal/shell/found"
 )
 
 // Frames to a container's published port leave a conntrack entry on its host if they come before
@@ -31,8 +30,8 @@ func IsTranslated(source, peer dataplane.Addr, keyed bool) bool {
 
 // translatedSender returns the index of the server that seems to have sent a frame through a NAT,
 // or -1.
-func (r *Run) translatedSender(f *dataplane.Frame, h found.Header) int {
-	if f.Peer != r.unknown || r.config.Pin == nil || h.Owner != 0 {
+func (r *Run) translatedSender(f *dataplane.Frame, h Header) int {
+	if f.Peer != r.unknown || r.isClient() || h.Owner != 0 {
 		return -1
 	}
 	for i, peer := range r.peers {

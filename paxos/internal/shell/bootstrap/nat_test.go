@@ -32,8 +32,8 @@ func (p *natPort) TxBurst(frames []dataplane.Frame) int {
 	return 1
 }
 
-func founder(t *testing.T, list string, id uint16, p *natPort, g *seal.Guard) *Run {
-	r := startNode(t, Config{}, list, id)
+func founder(t *testing.T, second string, id uint16, p *natPort, g *seal.Guard) *Run {
+	r := startNode(t, Config{}, id, "10.0.0.1:7471", second)
 	peers := []dataplane.Peer{0, 0}
 	peers[id-1] = dataplane.NoPeer
 	r.Connect(p, peers, g)
@@ -57,8 +57,8 @@ func TestFoundsThroughATranslatedPort(t *testing.T) {
 	} {
 		a := &natPort{port: port{host: addr(c.source)}, listed: addr(c.listed), reach: unknown}
 		b := &natPort{}
-		first := founder(t, "10.0.0.1,"+c.listed, 1, a, c.guard)
-		second := founder(t, "10.0.0.1,"+c.own, 2, b, c.guard)
+		first := founder(t, c.listed, 1, a, c.guard)
+		second := founder(t, c.own, 2, b, c.guard)
 		for now := paxos.Time(1); now < 5e9; now += AskInterval {
 			received := len(a.in)
 			for _, r := range []*Run{first, second} {

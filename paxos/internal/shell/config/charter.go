@@ -10,7 +10,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
 // pinnedSetting is a setting that is fixed at bootstrap. Nodes that join later adopt it.
@@ -37,8 +37,8 @@ func Settings(f *cluster.File) (settings []string) {
 
 // Charter returns the bootstrap configuration of a file without a cluster id: its replicas and
 // settings.
-func Charter(f *cluster.File) (found.Charter, error) {
-	list := found.Charter{Settings: Settings(f)}
+func Charter(f *cluster.File) (bootstrap.Charter, error) {
+	list := bootstrap.Charter{Settings: Settings(f)}
 	for _, n := range f.Nodes {
 		if n.Roles != cluster.Client && (!n.Roles.Has(cluster.Replica) || n.Spare) {
 			return list, f.NodeError(n, "roles", "a cluster without an id has only replicas and "+
@@ -57,9 +57,9 @@ func Charter(f *cluster.File) (found.Charter, error) {
 }
 
 // Servers returns the ids and addresses of the file's acceptors.
-func Servers(f *cluster.File) (all []found.Server) {
+func Servers(f *cluster.File) (all []bootstrap.Server) {
 	for _, n := range f.Acceptors() {
-		all = append(all, found.Server{ID: n.ID, Address: AddressOf(f, n)})
+		all = append(all, bootstrap.Server{ID: n.ID, Address: AddressOf(f, n)})
 	}
 	return all
 }
@@ -85,7 +85,8 @@ func AddressOf(f *cluster.File, n cluster.Node) string {
 
 // Complete returns a copy of the file with the cluster id, settings and nodes of s. list is the
 // Charter of the file. s.ID is 0 for a client.
-func Complete(given *cluster.File, list found.Charter, s found.Status) (*cluster.File, error) {
+func Complete(given *cluster.File, list bootstrap.Charter, s bootstrap.Status) (*cluster.File,
+	error) {
 	f := *given
 	f.Cluster, f.Groups, f.Firsts, f.Seeds = s.Cluster, nil, nil, given.Acceptors()
 	err := readSettings(&f, s.Settings)
@@ -111,7 +112,8 @@ func readSettings(f *cluster.File, settings []string) error {
 }
 
 // Relist returns a copy of one group's file with the nodes of s. The file has those of before.
-func Relist(given *cluster.File, before found.Charter, s found.Status) (*cluster.File, error) {
+func Relist(given *cluster.File, before bootstrap.Charter, s bootstrap.Status) (*cluster.File,
+	error) {
 	f := *given
 	err := relist(&f, before, s, PortOffset(given, s.Charter))
 	f.Charter = s.Encode()
@@ -119,7 +121,7 @@ func Relist(given *cluster.File, before found.Charter, s found.Status) (*cluster
 }
 
 // PortOffset returns how far the UDP ports of the file's group lie above those that c lists.
-func PortOffset(f *cluster.File, c found.Charter) uint16 {
+func PortOffset(f *cluster.File, c bootstrap.Charter) uint16 {
 	var all cluster.File
 	_ = readSettings(&all, c.Settings) // Complete has read them
 	return uint16(max(0, slices.Index(all.Groups, f.Group)))
@@ -132,7 +134,7 @@ func PortOffset(f *cluster.File, c found.Charter) uint16 {
 //
 // Nothing on a roster may keep a node from starting. So a replica whose address the file cannot
 // have is left out, and is as good as silent.
-func relist(f *cluster.File, list found.Charter, s found.Status, portOffset uint16) error {
+func relist(f *cluster.File, list bootstrap.Charter, s bootstrap.Status, portOffset uint16) error {
 	given := *f
 	f.Nodes, f.Retired = nil, nil
 	for _, server := range byAge(s) {
@@ -169,15 +171,15 @@ func relist(f *cluster.File, list found.Charter, s found.Status, portOffset uint
 }
 
 // byAge returns the servers of s: the node itself, and then the others as they were added.
-func byAge(s found.Status) []found.Server {
-	age := func(n found.Server) int {
+func byAge(s bootstrap.Status) []bootstrap.Server {
+	age := func(n bootstrap.Server) int {
 		if n.ID == s.ID {
 			return -1
 		}
 		return int(s.Roster.Of(paxos.NodeID(n.ID)).Since)
 	}
 	return slices.SortedStableFunc(slices.Values(s.Servers),
-		func(a, b found.Server) int { return cmp.Compare(age(a), age(b)) })
+		func(a, b bootstrap.Server) int { return cmp.Compare(age(a), age(b)) })
 }
 
 // fits reports whether f, which has only replicas so far, can have n at an endpoint of its own. A
@@ -196,12 +198,12 @@ func fits(f *cluster.File, n cluster.Node) bool {
 
 // CheckNew returns an error if the nodes of a cluster could not have a new replica at an address.
 // f is the file of one group, and has the members of c.
-func CheckNew(f *cluster.File, c found.Charter, address string) error {
+func CheckNew(f *cluster.File, c bootstrap.Charter, address string) error {
 	all := *f
 	all.UDPPort -= PortOffset(f, c)
 	all.Nodes, all.Retired = nil, nil
 	err := readSettings(&all, c.Settings) // it has all groups again
-	for i, server := range append(c.Current().Servers, found.Server{Address: address}) {
+	for i, server := range append(c.Current().Servers, bootstrap.Server{Address: address}) {
 		n, wrong := ParseAddress(server.Address, 0)
 		n.ID = uint16(i + 1)
 		switch isNew := server.ID == 0; {

@@ -6,7 +6,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
 // With two groups a replica has two ports. One whose ports overlap a member's is refused. If an
@@ -17,8 +17,10 @@ func TestPortsOfGroupsOverlap(t *testing.T) {
 		t.Fatal(err)
 	}
 	list, _ := Charter(given)
-	s := found.Status{Phase: found.Begun, ID: 1, Identity: 7, Charter: found.Charter{Cluster: 9,
-		Settings: list.Settings, Servers: []found.Server{{ID: 1, Identity: 7, Address: "a:7000"}}}}
+	s := bootstrap.Status{Phase: bootstrap.Begun, ID: 1, Identity: 7,
+		Charter: bootstrap.Charter{Cluster: 9,
+			Settings: list.Settings, Servers: []bootstrap.Server{{ID: 1, Identity: 7,
+				Address: "a:7000"}}}}
 	s = s.Adopt(paxos.Roster{Version: 3, Replicas: []wire.Replica{
 		{Node: 1, Since: 1, Address: "a:7000"}, {Node: 2, Since: 3, Address: "b:7001"},
 		{Node: 3, Since: 2, Address: "b:7000"}, {Node: 4, Since: 3, Address: "no!address"}}})

@@ -14,7 +14,7 @@ import (
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
@@ -305,7 +305,7 @@ func TestRepinFailsHalfWay(t *testing.T) {
 	e.must(err)
 	s := e.state(learner5)
 	defer s.Close()
-	old := found.Charter{Cluster: 5, Servers: []found.Server{
+	old := bootstrap.Charter{Cluster: 5, Servers: []bootstrap.Server{
 		{ID: 1, Identity: 1, Address: "127.0.0.1:7001"},
 		{ID: 2, Identity: 2, Address: "127.0.0.1:7002"}}}
 	disks := []*faultyDisk{{Disk: s.Disk()}, {Disk: s.Disk(), err: syscall.ENOSPC}}
@@ -313,8 +313,9 @@ func TestRepinFailsHalfWay(t *testing.T) {
 	for i, disk := range disks {
 		file, _, err := storage.ReadPin(cluster.NewState(disk, t.TempDir(), 5, 1, 1).Founded())
 		e.must(err)
-		status := found.Status{Phase: found.Begun, ID: uint16(i + 1), Identity: uint64(i + 1),
-			Charter: old}
+		status := bootstrap.Status{Phase: bootstrap.Begun, ID: uint16(i + 1),
+			Identity: uint64(i + 1),
+			Charter:  old}
 		e.must(file.Save(status))
 		all = append(all, pin{file: file, Status: status})
 	}

@@ -11,8 +11,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 )
 
 // A directory may hold another cluster than the old one, usually the one that an earlier run of
@@ -72,8 +72,8 @@ func (s *branch) pinnedOthers() (others []otherCluster) {
 		}
 		o := otherCluster{id: p.Cluster, dir: p.file.Dir(), path: p.file.Dir() + "/founded.toml",
 			isEarlierRun: p.Origin.Parent == s.old.Cluster}
-		o.file, o.err = config.Complete(s.old, found.Charter{Servers: config.Servers(s.old)},
-			found.Status{Charter: p.Charter})
+		o.file, o.err = config.Complete(s.old, bootstrap.Charter{Servers: config.Servers(s.old)},
+			bootstrap.Status{Charter: p.Charter})
 		if o.err == nil {
 			o.file, o.err = o.file.ForGroup(s.old.Group)
 		}

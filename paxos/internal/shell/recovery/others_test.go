@@ -11,13 +11,13 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/internal/shell/storage"
 )
 
 // bootstrapped returns a cluster of three that has bootstrapped itself, and the state of replica 1.
-func bootstrapped(t *testing.T) (*ended, found.Status) {
+func bootstrapped(t *testing.T) (*ended, bootstrap.Status) {
 	e := newEnded(t)
 	given, err := cluster.FromPeers("10.0.0.1,10.0.0.2,10.0.0.3")
 	if err != nil {
@@ -30,7 +30,7 @@ func bootstrapped(t *testing.T) (*ended, found.Status) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	status := found.Status{Phase: found.Begun, ID: 1, Identity: 101, Charter: list}
+	status := bootstrap.Status{Phase: bootstrap.Begun, ID: 1, Identity: 101, Charter: list}
 	status.Cluster, status.Servers = 66, slices.Clone(list.Servers)
 	for i := range status.Servers {
 		status.Servers[i].Identity = uint64(101 + i)
@@ -56,7 +56,7 @@ func recoveredOnce(t *testing.T) (*ended, *cluster.File) {
 }
 
 // pins writes the bootstrap state of the directory.
-func (e *ended) pins(status found.Status) {
+func (e *ended) pins(status bootstrap.Status) {
 	e.t.Helper()
 	state, err := cluster.OpenFounded(e.dir)
 	if err != nil {
@@ -274,7 +274,7 @@ func TestDirectoryThatTheFileDoesNotName(t *testing.T) {
 }
 
 // pinned reads the bootstrap state of the directory.
-func (e *ended) pinned() found.Status {
+func (e *ended) pinned() bootstrap.Status {
 	e.t.Helper()
 	all, err := e.dirs().openPins()
 	defer all.close()

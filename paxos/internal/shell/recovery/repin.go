@@ -9,8 +9,8 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/internal/shell/storage"
 )
 
@@ -43,7 +43,7 @@ own. Change nothing on the machines of the original cluster.
 // pin is the bootstrap state of a directory.
 type pin struct {
 	file *storage.Pin
-	found.Status
+	bootstrap.Status
 	hasState bool // the recovery has written the state of the new cluster there
 }
 
@@ -77,7 +77,7 @@ func (d *StateDirs) openPins() (all pins, err error) {
 		case errors.Is(err, storage.ErrNoPin):
 		case err != nil:
 			return all, err
-		case kept == nil || kept.Phase < found.Pinned:
+		case kept == nil || kept.Phase < bootstrap.Pinned:
 			file.Close()
 		default:
 			all = append(all, pin{file: file, Status: *kept})
@@ -103,7 +103,7 @@ func (all pins) close() {
 
 // latest returns the charter with the latest roster of a cluster. Its version is 0 if no pin has
 // one. The pins are of another cluster if a recovery is repeated.
-func (all pins) latest(cluster uint64) (c found.Charter) {
+func (all pins) latest(cluster uint64) (c bootstrap.Charter) {
 	for _, p := range all {
 		if p.Cluster == cluster && p.Roster.Version > c.Roster.Version {
 			c = p.Charter
@@ -113,9 +113,9 @@ func (all pins) latest(cluster uint64) (c found.Charter) {
 }
 
 // relisted returns a copy of f with the members of c.
-func relisted(f *cluster.File, c found.Charter) (*cluster.File, error) {
-	next, err := config.Relist(f, found.Charter{Servers: config.Servers(f)},
-		found.Status{Charter: c})
+func relisted(f *cluster.File, c bootstrap.Charter) (*cluster.File, error) {
+	next, err := config.Relist(f, bootstrap.Charter{Servers: config.Servers(f)},
+		bootstrap.Status{Charter: c})
 	next.Charter = f.Charter
 	return next, err
 }
@@ -192,7 +192,7 @@ func (all pins) noteEarlierRecovery(old uint64) string {
 
 // origin returns the origin of a cluster that is recovered from the cluster old. The pin with the
 // latest roster knows best which founders have moved or left.
-func (all pins) origin(old, now uint64) found.Origin {
+func (all pins) origin(old, now uint64) bootstrap.Origin {
 	if c := all.latest(old); c.Roster.Version != 0 {
 		return c.OriginOfRecovery(old, now)
 	}
@@ -212,7 +212,7 @@ func (all pins) restore(err error) error {
 
 // members returns the servers and the roster of the new cluster, and the pins of its members. A
 // node that was removed gives its data and stays out, unless no member is left.
-func (all pins) members(roster paxos.Roster) (found.Charter, pins) {
+func (all pins) members(roster paxos.Roster) (bootstrap.Charter, pins) {
 	if roster.Version == 0 {
 		return all.longestList(), all.onePerNode()
 	}
@@ -245,7 +245,7 @@ func (all pins) members(roster paxos.Roster) (found.Charter, pins) {
 	for _, e := range roster.Replicas {
 		add(e.Node, e.Address)
 	}
-	return found.Status{}.Adopt(first).Charter, members
+	return bootstrap.Status{}.Adopt(first).Charter, members
 }
 
 // onePerNode chooses among the directories of each node, since only one of them can vote. It takes
@@ -286,25 +286,25 @@ func (all pins) whichToStart(members pins) (text string) {
 
 // longestList returns the servers of a cluster without a roster. Ids are never forgotten there, so
 // the longest list is the latest.
-func (all pins) longestList() found.Charter {
-	var available []found.Status
+func (all pins) longestList() bootstrap.Charter {
+	var available []bootstrap.Status
 	for _, p := range all {
 		available = append(available, p.Status)
 	}
 	latest := slices.MaxFunc(available,
-		func(a, b found.Status) int { return len(a.Servers) - len(b.Servers) })
-	return found.Charter{Servers: slices.Clone(latest.Current().Including(available).Servers)}
+		func(a, b bootstrap.Status) int { return len(a.Servers) - len(b.Servers) })
+	return bootstrap.Charter{Servers: slices.Clone(latest.Current().Including(available).Servers)}
 }
 
 func (p pin) address() string { return p.Node(p.ID).Address }
 
 // in returns the status of the pin's node in the new cluster.
-func (p pin) in(c found.Charter) found.Status {
-	s := found.Status{Phase: found.Begun, ID: p.ID, Identity: p.Identity, Charter: c}
+func (p pin) in(c bootstrap.Charter) bootstrap.Status {
+	s := bootstrap.Status{Phase: bootstrap.Begun, ID: p.ID, Identity: p.Identity, Charter: c}
 	if c.Roster.Version == 0 {
 		return s
 	}
-	own := found.Server{ID: p.ID, Identity: c.Node(p.ID).Identity, Address: p.address()}
-	s.Servers, s.Roster = append([]found.Server{own}, c.Servers...), paxos.Roster{Version: 1}
+	own := bootstrap.Server{ID: p.ID, Identity: c.Node(p.ID).Identity, Address: p.address()}
+	s.Servers, s.Roster = append([]bootstrap.Server{own}, c.Servers...), paxos.Roster{Version: 1}
 	return s.Adopt(c.Roster)
 }

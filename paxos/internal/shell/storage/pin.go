@@ -9,11 +9,11 @@ import (
 
 	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 )
 
-// Pin is a node's persistent bootstrap state: a found.Status and a checksum. It is in the file
+// Pin is a node's persistent bootstrap state: a bootstrap.Status and a checksum. It is in the file
 // founded.pin until the node's state record takes it over.
 type Pin struct {
 	*cluster.State
@@ -31,7 +31,7 @@ var ErrArrived = errors.New("the state of a cluster was copied into it")
 
 // OpenPin locks the pin and reads it. The status is nil at a first start, and if it was lost with
 // the state record: see Lost.
-func OpenPin(dir string) (*Pin, *found.Status, error) {
+func OpenPin(dir string) (*Pin, *bootstrap.Status, error) {
 	state, err := cluster.OpenFounded(dir)
 	if err != nil {
 		return nil, nil, err
@@ -41,7 +41,7 @@ func OpenPin(dir string) (*Pin, *found.Status, error) {
 
 // ReadPin is OpenPin for the files of State.Founded, which may be on a simulated disk. After an
 // error it closes them.
-func ReadPin(state *cluster.State) (*Pin, *found.Status, error) {
+func ReadPin(state *cluster.State) (*Pin, *bootstrap.Status, error) {
 	p := &Pin{State: state}
 	saved, err := p.load()
 	if err != nil {
@@ -51,11 +51,11 @@ func ReadPin(state *cluster.State) (*Pin, *found.Status, error) {
 	if saved != nil {
 		p.identity = saved.Identity
 	}
-	p.isEmpty = saved == nil || saved.Phase < found.Pinned
+	p.isEmpty = saved == nil || saved.Phase < bootstrap.Pinned
 	return p, saved, nil
 }
 
-func (p *Pin) load() (*found.Status, error) {
+func (p *Pin) load() (*bootstrap.Status, error) {
 	data, err := p.read("pin")
 	if errors.Is(err, fs.ErrNotExist) {
 		logs, err := cluster.LogsOn(p.Disk(), p.Dir())
@@ -69,7 +69,7 @@ func (p *Pin) load() (*found.Status, error) {
 		return nil, err
 	}
 	text := data[:max(0, bytes.LastIndex(data, []byte("crc32c=")))]
-	status, err := found.Parse(text)
+	status, err := bootstrap.Parse(text)
 	if err != nil || string(data[len(text):]) != fmt.Sprintf(pinSum, crc32c.Update(0, text)) {
 		return nil, errors.New("founded.pin is damaged, or of a later release: install the " +
 			"release that wrote it. Otherwise, if a majority of the others runs, empty the " +
@@ -89,7 +89,7 @@ func (p *Pin) Check() error {
 			"waited: start the node again", p.Dir())
 	}
 	kept, _ := p.load() // a write reports a failing disk
-	if kept != nil && kept.Phase >= found.Pinned {
+	if kept != nil && kept.Phase >= bootstrap.Pinned {
 		return fmt.Errorf("state directory %s: %w: restart the node once the copy is complete",
 			p.Dir(), ErrArrived)
 	}
@@ -98,19 +98,19 @@ func (p *Pin) Check() error {
 
 // Save persists the status's identity and then the status. A client has a nil Pin and saves
 // nothing.
-func (p *Pin) Save(s found.Status) error {
+func (p *Pin) Save(s bootstrap.Status) error {
 	if p == nil {
 		return nil
 	}
 	text := s.Encode()
-	if len(text) > found.MaxStatus {
+	if len(text) > bootstrap.MaxStatus {
 		return fmt.Errorf("the addresses of the replicas are %d bytes too long for a frame: use "+
-			"shorter names", len(text)-found.MaxStatus)
+			"shorter names", len(text)-bootstrap.MaxStatus)
 	}
 	if err := p.Check(); err != nil {
 		return err
 	}
-	p.isEmpty = p.isEmpty && s.Phase < found.Pinned
+	p.isEmpty = p.isEmpty && s.Phase < bootstrap.Pinned
 	if p.identity != s.Identity {
 		err := p.KeepIdentity(s.Identity)
 		if err != nil {
@@ -144,7 +144,7 @@ func (p *Pin) Update(ending string, data []byte) error {
 
 // RelistFile gives the nodes of s to the copy of the cluster file in a state directory, which a
 // disaster recovery starts from. If that copy is missing, the next start writes it.
-func RelistFile(state *cluster.State, s found.Status) error {
+func RelistFile(state *cluster.State, s bootstrap.Status) error {
 	p := &Pin{State: state.Founded()}
 	text, err := p.read("toml")
 	if errors.Is(err, fs.ErrNotExist) {
@@ -155,7 +155,7 @@ func RelistFile(state *cluster.State, s found.Status) error {
 	}
 	f, _, err := cluster.Parse("founded.toml", text)
 	if err == nil {
-		f, err = config.Relist(f, found.Charter{Servers: config.Servers(f)}, s)
+		f, err = config.Relist(f, bootstrap.Charter{Servers: config.Servers(f)}, s)
 	}
 	if err != nil {
 		return err

@@ -10,8 +10,8 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 )
 
 // Requests that change the roster: an operator's, and those of a replica that joins or has moved.
@@ -50,7 +50,7 @@ func (v *View) ParseAddress(text string) (t Target, err error) {
 // CheckNewcomer returns why a target cannot be a new member, or nil. If the target would bring a
 // new address, it also returns the result of check, which may look that address up.
 func (v *View) CheckNewcomer(t Target,
-	check func(address string, members []found.Server) error) error {
+	check func(address string, members []bootstrap.Server) error) error {
 	address := t.Address
 	if address == "" && t.ID != 0 && !v.status.Lists(uint16(t.ID)) {
 		address = v.formerAddress(t.ID)
@@ -207,7 +207,7 @@ func (m *Tracker) enlist(now paxos.Time, t Target, goal wire.Goal,
 		}
 		e.Goal, e.Replaces = goal, cmp.Or(replaces, e.Replaces)
 	}
-	if excess := len(v.status.Adopt(roster.With(e)).Encode()) - found.MaxStatus; excess > 0 {
+	if excess := len(v.status.Adopt(roster.With(e)).Encode()) - bootstrap.MaxStatus; excess > 0 {
 		return fmt.Sprintf("the addresses of the members would be %d bytes too long for a frame: "+
 			"use shorter names", excess), ""
 	}

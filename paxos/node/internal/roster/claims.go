@@ -10,7 +10,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/node/internal/transport"
 )
 
@@ -30,14 +30,14 @@ const conflictLogInterval = 600e9
 
 // mayBringClaim reports whether to ask an unknown member of some cluster which cluster that is.
 // Each sender is asked once in a round, because a node that joins or has left needs its answers.
-func (m *Tracker) mayBringClaim(h found.Header, v *View) bool {
+func (m *Tracker) mayBringClaim(h bootstrap.Header, v *View) bool {
 	return v.status.ID != 0 && h.Roster != 0 && h.Owner == 0 && h.From < paxos.MaxNodes &&
 		!m.askedBack.Has(h.From)
 }
 
 // askWhose sends that question. It names no roster, since a node with an earlier one would only ask
 // back in turn.
-func (m *Tracker) askWhose(h found.Header, v *View) {
+func (m *Tracker) askWhose(h bootstrap.Header, v *View) {
 	m.askedBack |= paxos.SetOf(h.From)
 	q := m.question(h.From, v)
 	q.Roster = 0
@@ -46,7 +46,7 @@ func (m *Tracker) askWhose(h found.Header, v *View) {
 
 // takeForeign handles the answer of a node of another cluster.
 func (m *Tracker) takeForeign(in *transport.Input, v *View) {
-	if v.status.ID == 0 || in.Header.Leadership == found.Claimed {
+	if v.status.ID == 0 || in.Header.Leadership == bootstrap.Claimed {
 		return
 	}
 	if m.claims.Take(m.now, &v.status, in.Header, in.Data) && in.Unknown {
@@ -84,10 +84,10 @@ func (m *Tracker) noteClaim(answer []byte) {
 }
 
 // answerClaimed tells a member of this cluster that the first cluster has claimed this node.
-func (m *Tracker) answerClaimed(h found.Header, v *View) {
+func (m *Tracker) answerClaimed(h bootstrap.Header, v *View) {
 	if !h.Answer && h.Owner == 0 && v.status.Lists(uint16(h.From)) {
 		reply := h.Reply()
-		reply.Leadership, reply.ByOrigin = found.Claimed, true
+		reply.Leadership, reply.ByOrigin = bootstrap.Claimed, true
 		m.net.ReplyBootstrap(reply, v.file.Charter)
 	}
 }
@@ -95,7 +95,7 @@ func (m *Tracker) answerClaimed(h found.Header, v *View) {
 // claimedBy returns a copy of the view for a node whose cluster is a second one. answer is that of
 // a member of the first cluster, or of a peer that knows of it.
 func (v *View) claimedBy(answer []byte, state *cluster.State) *View {
-	a, _ := found.Parse(answer) // a damaged file leaves zeros in the text
+	a, _ := bootstrap.Parse(answer) // a damaged file leaves zeros in the text
 	sender := fmt.Sprintf("node %d (%s)", a.ID, a.Node(a.ID).Address)
 	why := fmt.Sprintf("this node's address belongs to cluster 0x%016x, which is older, as its %s "+
 		"says", a.Cluster, sender)
@@ -128,9 +128,9 @@ func (v *View) withKeptClaim(state *cluster.State, warn func(string, ...any)) (*
 		return nil, err
 	}
 	defer file.Close()
-	mark, err := io.ReadAll(io.LimitReader(file, int64(found.MaxStatus+len(byOrigin))))
+	mark, err := io.ReadAll(io.LimitReader(file, int64(bootstrap.MaxStatus+len(byOrigin))))
 	answer, checked := bytes.CutSuffix(mark, []byte(byOrigin))
-	a, damage := found.Parse(answer)
+	a, damage := bootstrap.Parse(answer)
 	if err == nil && !checked && damage == nil && !v.status.IsSecondTo(&a) {
 		warn("%s is ignored, and may be deleted: an earlier release wrote it, and it does not "+
 			"prove that this cluster is a second one", claimPath(state))

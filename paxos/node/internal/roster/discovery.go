@@ -9,7 +9,6 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/bootstrap"
-	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/node/internal/transport"
 	"wirepaxos/paxos/wal"
 )
@@ -34,13 +33,13 @@ type discovery struct {
 	heard            []byte                   // the last answer with a later roster
 	heardVersion     uint32
 
-	claims     found.Claims
+	claims     bootstrap.Claims
 	askedBack  paxos.NodeSet // in this round: see mayBringClaim
 	claimHeard []byte        // the last answer that shows this cluster to be a second one
 
-	report   *wal.Work    // logs conflict
-	conflict found.Status // the loop does not touch it while report runs
-	reportAt paxos.Time   // the earliest time of the next report
+	report   *wal.Work        // logs conflict
+	conflict bootstrap.Status // the loop does not touch it while report runs
+	reportAt paxos.Time       // the earliest time of the next report
 
 	joins    bool   // Config.Join, until an answer shows that this node is a member
 	joinText []byte // the text of its questions while it is removed
@@ -98,8 +97,8 @@ func (m *Tracker) askRoutes(v *View, clients bool) {
 }
 
 // question returns the header of a question, which also tells the version of this node's roster.
-func (m *Tracker) question(to paxos.NodeID, v *View) found.Header {
-	h := found.Header{Nonce: m.nonce, From: m.config.Node, To: to,
+func (m *Tracker) question(to paxos.NodeID, v *View) bootstrap.Header {
+	h := bootstrap.Header{Nonce: m.nonce, From: m.config.Node, To: to,
 		Roster: v.status.Roster.Version}
 	if v.status.ID == 0 {
 		h.Owner = h.From
@@ -138,7 +137,7 @@ func (m *Tracker) Receive(now paxos.Time, in *transport.Input) {
 }
 
 // askBack asks the sender of a question in place of the answer, so that nothing is amplified.
-func (m *Tracker) askBack(h found.Header, v *View) {
+func (m *Tracker) askBack(h bootstrap.Header, v *View) {
 	m.net.ReplyBootstrap(m.question(h.From, v), m.joinText)
 }
 
@@ -154,19 +153,19 @@ func (m *Tracker) isStranger(in *transport.Input, v *View) bool {
 }
 
 // answer answers a question, and passes on a request to join.
-func (m *Tracker) answer(h found.Header, text []byte, v *View) {
+func (m *Tracker) answer(h bootstrap.Header, text []byte, v *View) {
 	version := v.status.Roster.Version
-	if h.Owner == 0 && h.Roster == version && bytes.HasPrefix(text, []byte(found.JoinPrefix)) {
+	if h.Owner == 0 && h.Roster == version && bytes.HasPrefix(text, []byte(bootstrap.JoinPrefix)) {
 		m.config.Request(string(bytes.TrimRight(text, "\x00")))
 	}
 	reply := h.Reply()
-	reply.Leadership = found.Leaderless
-	reply.Voters = uint8(cmp.Or(m.config.Voters(), found.NoVoter))
+	reply.Leadership = bootstrap.Leaderless
+	reply.Voters = uint8(cmp.Or(m.config.Voters(), bootstrap.NoVoter))
 	if !v.Removed() {
 		reply.Roster = version
 	}
 	if p := m.proposer; p != nil && p.HasLeader(m.now, m.config.LeaderSilence) {
-		reply.Leadership = found.Led
+		reply.Leadership = bootstrap.Led
 	}
 	m.net.ReplyBootstrap(reply, v.file.Charter)
 }
@@ -175,10 +174,10 @@ func (m *Tracker) answer(h found.Header, text []byte, v *View) {
 func (m *Tracker) takeAnswer(in *transport.Input, stranger bool) {
 	h, text := in.Header, in.Data
 	v := m.view.Load()
-	if m.config.Fence != nil && !stranger && h.Leadership != found.Claimed {
+	if m.config.Fence != nil && !stranger && h.Leadership != bootstrap.Claimed {
 		m.config.Fence.Take(h, text)
 	}
-	id, c := found.Peek(text)
+	id, c := bootstrap.Peek(text)
 	own := v.status.Roster.Version
 	switch {
 	case h.Nonce != m.nonce, v.status.ID != 0 && h.Owner != 0:
@@ -188,7 +187,7 @@ func (m *Tracker) takeAnswer(in *transport.Input, stranger bool) {
 			m.takeForeign(in, v)
 		}
 		return
-	case h.Leadership == found.Claimed && h.ByOrigin && v.status.ID != 0:
+	case h.Leadership == bootstrap.Claimed && h.ByOrigin && v.status.ID != 0:
 		m.noteClaim(text)
 		return
 	case h.Roster == 0 && own != 0:
@@ -213,7 +212,7 @@ func (m *Tracker) takeAnswer(in *transport.Input, stranger bool) {
 // isUnmoved reports whether an answer's sender has the address that this node knows for it. A copy
 // of that member, started at another port of its machine, has not.
 func (v *View) isUnmoved(answer []byte) bool {
-	a, err := found.Parse(answer)
+	a, err := bootstrap.Parse(answer)
 	return err == nil && a.Node(a.ID).Address == v.status.Node(a.ID).Address
 }
 

@@ -13,8 +13,8 @@ import (
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/core/link"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/node/internal/transport"
 	"wirepaxos/paxos/seal"
@@ -25,7 +25,7 @@ import (
 type peer1 struct {
 	*Tracker
 	port *fakeport.Roamer
-	own  found.Status
+	own  bootstrap.Status
 }
 
 // newPeer1 starts the first of some founders, which have the addresses 1, 2 and so on.
@@ -39,7 +39,7 @@ func newPeer1(t *testing.T, founders uint16, keys seal.Keys, fenced bool) *peer1
 	must(t, err)
 	charter, err := config.Charter(given)
 	must(t, err)
-	p.own = found.Status{Phase: found.Begun, ID: 1, Identity: 1, Charter: charter}
+	p.own = bootstrap.Status{Phase: bootstrap.Begun, ID: 1, Identity: 1, Charter: charter}
 	p.own.Cluster, p.own.Servers = 5, slices.Clone(charter.Servers)
 	for i := range p.own.Servers {
 		p.own.Servers[i].Identity = uint64(i + 1)
@@ -66,7 +66,7 @@ func newPeer1(t *testing.T, founders uint16, keys seal.Keys, fenced bool) *peer1
 			Ports: []dataplane.Port{p.port}, MTU: fakeport.MTU, Links: new(link.Table),
 			Counters: new(control.Counters), Draw: draw})}
 	if fenced {
-		c.Fence = found.NewFence(p.own, draw)
+		c.Fence = bootstrap.NewFence(p.own, draw)
 	}
 	p.Tracker, err = New(c)
 	must(t, err)
@@ -77,10 +77,10 @@ func newPeer1(t *testing.T, founders uint16, keys seal.Keys, fenced bool) *peer1
 const nonce = 5
 
 // originAt returns the origin of a cluster that node 1 has founded alone.
-func originAt(t *testing.T, cluster uint64) found.Origin {
+func originAt(t *testing.T, cluster uint64) bootstrap.Origin {
 	address := fakeport.Addr(1).String()
-	f, err := found.New(found.Config{Address: address, Draw: func() uint64 { return 1 },
-		List: found.Charter{Servers: []found.Server{{ID: 1, Address: address}}},
+	f, err := bootstrap.New(bootstrap.Config{Address: address, Draw: func() uint64 { return 1 },
+		List: bootstrap.Charter{Servers: []bootstrap.Server{{ID: 1, Address: address}}},
 		Now:  func() uint64 { return 0 }, Permitted: true}, nil)
 	must(t, err)
 	o := f.Status().Origin
@@ -89,9 +89,9 @@ func originAt(t *testing.T, cluster uint64) found.Origin {
 }
 
 // otherCluster returns the answer of node 2 of cluster 77, which has node 1's address too.
-func otherCluster(origin found.Origin) found.Status {
-	s := found.Status{Phase: found.Begun, Identity: 7,
-		Charter: found.Charter{Cluster: 77, Origin: origin}}.
+func otherCluster(origin bootstrap.Origin) bootstrap.Status {
+	s := bootstrap.Status{Phase: bootstrap.Begun, Identity: 7,
+		Charter: bootstrap.Charter{Cluster: 77, Origin: origin}}.
 		Adopt(paxos.Roster{Version: 3, Replicas: []wire.Replica{
 			{Node: 1, Since: 1, Address: fakeport.Addr(1).String()},
 			{Node: 2, Since: 2, Address: fakeport.Addr(2).String()}}})
@@ -113,9 +113,9 @@ func (p *peer1) tick() {
 }
 
 // hear passes a frame through the transport to the tracker.
-func (p *peer1) hear(h found.Header, s found.Status, g *seal.Guard, from dataplane.Addr) {
+func (p *peer1) hear(h bootstrap.Header, s bootstrap.Status, g *seal.Guard, from dataplane.Addr) {
 	h.Group, h.Nonce = 1, nonce
-	p.port.Inject(found.Write(make([]byte, found.FrameSize), h, s.Encode(), g), from)
+	p.port.Inject(bootstrap.Write(make([]byte, bootstrap.FrameSize), h, s.Encode(), g), from)
 	in := new(transport.Input)
 	if p.net.Poll(0) == 1 && p.net.NextFrame(in) == transport.Bootstrap {
 		p.Receive(1, in)
@@ -128,7 +128,7 @@ func TestClaimFromAPublicAddressNeedsAKey(t *testing.T) {
 	p := newPeer1(t, 1, nil, false)
 	answer := otherCluster(originAt(t, 77))
 	claimedFrom := func(ip string) bool {
-		p.hear(found.Header{Answer: true, Leadership: found.Led}, answer, nil,
+		p.hear(bootstrap.Header{Answer: true, Leadership: bootstrap.Led}, answer, nil,
 			dataplane.Addr{IP: netip.MustParseAddrPort(ip)})
 		return p.View().IsClaimed()
 	}
@@ -142,7 +142,8 @@ func TestConflictIsOnlyAWarning(t *testing.T) {
 	p, logged := newPeer1(t, 1, nil, false), 0
 	p.config.Warn = func(string, ...any) { logged++ }
 	for range 3 {
-		p.hear(found.Header{Answer: true, Leadership: found.Led}, otherCluster(originAt(t, 5)), nil,
+		p.hear(bootstrap.Header{Answer: true, Leadership: bootstrap.Led}, otherCluster(originAt(t,
+			5)), nil,
 			dataplane.Addr{IP: netip.MustParseAddrPort("10.0.0.2:7471")})
 	}
 	if p.View().IsClaimed() || logged != 1 || p.Conflict(2) == "" || p.Conflict(9e9) != "" {
@@ -156,7 +157,8 @@ func TestOnlyACheckedClaimSpreads(t *testing.T) {
 		p := newPeer1(t, 2, nil, false)
 		peer := p.own
 		peer.ID = 2
-		p.hear(found.Header{Answer: true, Leadership: found.Claimed, ByOrigin: checked}, peer, nil,
+		p.hear(bootstrap.Header{Answer: true, Leadership: bootstrap.Claimed, ByOrigin: checked},
+			peer, nil,
 			fakeport.Addr(2))
 		if p.View().IsClaimed() != checked {
 			t.Errorf("a claim by origin: %v; it stops: %v", checked, !checked)
@@ -172,7 +174,7 @@ func TestOldMarkIsChecked(t *testing.T) {
 		stops bool
 	}{
 		"a true claim":      {string(otherCluster(originAt(t, 77)).Encode()), true},
-		"a drill":           {string(otherCluster(found.Origin{}).Encode()), false},
+		"a drill":           {string(otherCluster(bootstrap.Origin{}).Encode()), false},
 		"a peer's word":     {string(p.own.Encode()), false},
 		"the same, checked": {string(p.own.Encode()) + byOrigin, true},
 		"damage":            {"found", true},
@@ -201,8 +203,8 @@ func TestFenceNeedsTheKey(t *testing.T) {
 	rival.Servers[0].Identity, rival.Servers[1].Identity = 0, 9 // recovered from the second disk
 	other := seal.New(seal.Config{Keys: seal.Keys{seal.NewKey()}})
 	for _, g := range []*seal.Guard{nil, other, own} {
-		p.hear(found.Header{Answer: true, From: 2}, rival, g, fakeport.Addr(2))
-		fence.Tick(1, 1, func(found.Header) {})
+		p.hear(bootstrap.Header{Answer: true, From: 2}, rival, g, fakeport.Addr(2))
+		fence.Tick(1, 1, func(bootstrap.Header) {})
 		if (fence.Rival() != 0) != (g == own) {
 			t.Errorf("the cluster's key: %t, rival: %d", g == own, fence.Rival())
 		}
@@ -216,15 +218,15 @@ func TestFormerMemberIsToldOfTheRoster(t *testing.T) {
 	p, g := newPeer1(t, 2, keys, false), seal.New(seal.Config{Keys: keys})
 	alone := p.own.Adopt(paxos.Roster{Version: 4,
 		Replicas: []wire.Replica{{Node: 1, Since: 1, Address: fakeport.Addr(1).String()}}})
-	p.hear(found.Header{Answer: true, Roster: 4}, alone, g, fakeport.Addr(2))
+	p.hear(bootstrap.Header{Answer: true, Roster: 4}, alone, g, fakeport.Addr(2))
 	p.port.Sent = nil
 	former := p.own
 	former.ID = 2
-	p.hear(found.Header{Answer: true, From: 2, Roster: 3}, former, g, fakeport.Addr(9))
+	p.hear(bootstrap.Header{Answer: true, From: 2, Roster: 3}, former, g, fakeport.Addr(9))
 	if len(p.port.Sent) != 1 {
 		t.Fatalf("it sends %d frames", len(p.port.Sent))
 	}
-	if h, _, _ := found.Read(p.port.Sent[0], 1, g); h.Answer || h.Roster != 4 {
+	if h, _, _ := bootstrap.Read(p.port.Sent[0], 1, g); h.Answer || h.Roster != 4 {
 		t.Errorf("it sends %+v", h)
 	}
 }
@@ -241,7 +243,7 @@ func TestOnlyALaterRosterIsFollowed(t *testing.T) {
 			{Node: 1, Since: 1, Address: fakeport.Addr(1).String()},
 			{Node: c.second, Since: 1, Address: fakeport.Addr(uint16(c.second)).String()}}})
 		s.ID = uint16(c.second)
-		p.hear(found.Header{Answer: true, Roster: c.version}, s, nil, fakeport.Addr(s.ID))
+		p.hear(bootstrap.Header{Answer: true, Roster: c.version}, s, nil, fakeport.Addr(s.ID))
 		for id := paxos.NodeID(2); id <= 3; id++ {
 			want := id == c.want
 			if p.View().Has(id) != want || (p.net.ProcessOf(id) != 0) != want {
@@ -293,14 +295,14 @@ func TestFollowsATranslatedPort(t *testing.T) {
 		peer.Servers[1].Address = c.own
 		var answers []bool
 		for range 2 {
-			p.hear(found.Header{From: 2, To: 1}, peer, nil, source)
+			p.hear(bootstrap.Header{From: 2, To: 1}, peer, nil, source)
 		}
 		p.port.Take(func(frame []byte, at dataplane.Addr) {
-			if h, _, _ := found.Read(frame, 1, nil); at == source {
+			if h, _, _ := bootstrap.Read(frame, 1, nil); at == source {
 				answers = append(answers, h.Answer)
 			}
 		})
-		p.hear(found.Header{Answer: true, From: 2, To: 1}, peer, nil, source)
+		p.hear(bootstrap.Header{Answer: true, From: 2, To: 1}, peer, nil, source)
 		if c.asked != slices.Equal(answers, []bool{false, true}) || (!c.asked && answers != nil) ||
 			c.follows != (p.port.Addrs[2] == source) {
 			t.Errorf("%+v: answers: %v; node 2 is at %v", c, answers, p.port.Addrs[2])

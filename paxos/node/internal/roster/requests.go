@@ -7,7 +7,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/wire"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
 // The first words of the requests that replicas make: "join GOAL ID=ADDRESS" and "move ID=ADDRESS".
@@ -20,7 +20,7 @@ const (
 // joins without asking for a vote must be in the list of peers, and never have been a member: a
 // list that still has a removed node must not bring it back.
 func (v *View) Heeds(words []string) bool {
-	if len(words) != 3 || words[0] != JoinWord || words[1] == found.JoinVoter {
+	if len(words) != 3 || words[0] != JoinWord || words[1] == bootstrap.JoinVoter {
 		return true
 	}
 	_, address, _ := strings.Cut(words[2], "=")
@@ -44,7 +44,7 @@ func (m *Tracker) Join(now paxos.Time, goalWord string, t Target) error {
 		return nil
 	}
 	goal, voters := wire.GoalNone, m.proposer.Members()
-	if goalWord == found.JoinVoter {
+	if goalWord == bootstrap.JoinVoter {
 		goal = wire.GoalVote
 	}
 	if r := m.learner.Roster(); r.Has(t.ID) || r.At(t.Address).Node != 0 || voters.Has(t.ID) {
@@ -63,8 +63,8 @@ func (m *Tracker) Move(now paxos.Time, t Target) error {
 		return nil
 	}
 	r = r.Moved(t.ID, t.Address)
-	anywhere := found.Status{Charter: m.view.Load().status.Charter}
-	if len(anywhere.Adopt(r).Encode()) > found.MaxStatus {
+	anywhere := bootstrap.Status{Charter: m.view.Load().status.Charter}
+	if len(anywhere.Adopt(r).Encode()) > bootstrap.MaxStatus {
 		return errors.New("the addresses of the members would be too long for a frame")
 	}
 	m.proposer.ChangeRoster(now, r)

@@ -10,8 +10,8 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/node/internal/transport"
 	"wirepaxos/paxos/wal"
@@ -30,8 +30,8 @@ type Config struct {
 	Learner  *paxos.Learner
 	Proposer *paxos.Proposer
 
-	Fence         *found.Fence // gets the answers to its questions; may be nil
-	LeaderSilence paxos.Time   // time without a leader before answers report none
+	Fence         *bootstrap.Fence // gets the answers to its questions; may be nil
+	LeaderSilence paxos.Time       // time without a leader before answers report none
 	Draw          func() uint64
 
 	// These run on the loop and must not block.
@@ -81,13 +81,13 @@ const workPoll = 2e6
 // New returns the tracker of a starting node. If the view excludes the node, the transport is left
 // without routes.
 func New(c Config) (*Tracker, error) {
-	s, err := found.Parse(c.File.Charter)
+	s, err := bootstrap.Parse(c.File.Charter)
 	if err != nil {
 		return nil, fmt.Errorf("the bootstrap state of %s: %w", c.File.Name, err)
 	}
 	m := &Tracker{config: c, net: c.Net, learner: c.Learner, proposer: c.Proposer,
 		changed: make(chan struct{}, 1)}
-	m.joins, m.heard = c.Join, make([]byte, 0, found.MaxStatus)
+	m.joins, m.heard = c.Join, make([]byte, 0, bootstrap.MaxStatus)
 	if m.learner == nil {
 		s.ID = 0
 	}
@@ -217,7 +217,7 @@ func (m *Tracker) makeNext() error {
 		return nil
 	}
 	if r.Version == 0 {
-		s, err := found.Parse(m.reported)
+		s, err := bootstrap.Parse(m.reported)
 		if err != nil {
 			return errors.New("the status of a peer is of a later release")
 		}

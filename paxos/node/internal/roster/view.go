@@ -9,13 +9,13 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 )
 
 // View is the cluster according to one roster. It is immutable, so any goroutine may read it.
 type View struct {
-	status    found.Status // its ID is 0 on a client
+	status    bootstrap.Status // its ID is 0 on a client
 	file      *cluster.File
 	endpoints []cluster.Endpoint
 	members   paxos.Members
@@ -29,13 +29,13 @@ type View struct {
 	claim     []byte // the answer that shows its cluster to be a second one: see claims.go
 }
 
-func newView(s found.Status, f *cluster.File, seeds []seed) *View {
+func newView(s bootstrap.Status, f *cluster.File, seeds []seed) *View {
 	v := &View{status: s, file: f, endpoints: f.Endpoints(), members: f.Members()}
 	v.seeds = withSeeds(seeds, s.Servers, false, config.PortOffset(f, s.Charter))
 	for _, member := range s.Current().Servers {
 		v.addresses = strings.TrimPrefix(v.addresses+" "+member.Address, " ")
 	}
-	v.joinText = found.JoinText(found.JoinVoter, s.ID, v.address())
+	v.joinText = bootstrap.JoinText(bootstrap.JoinVoter, s.ID, v.address())
 	v.moveText = fmt.Sprintf("%s %d=%s", MoveWord, s.ID, v.address())
 	if v.Removed() {
 		v.exclusion = fmt.Errorf("node %d was removed from the cluster, and serves nothing: "+
@@ -73,7 +73,7 @@ func (v *View) address() string { return v.status.Node(v.status.ID).Address }
 
 // seed is an address at which a replica runs or ran: one of the list of peers, or of a roster.
 type seed struct {
-	found.Server
+	bootstrap.Server
 	given  bool           // it is in the list of peers
 	member bool           // it is or was a member's
 	name   string         // its host name; "": addr has the address
@@ -83,7 +83,7 @@ type seed struct {
 const maxSeeds = 128
 
 // withSeeds returns a copy of seeds that also has the addresses of servers.
-func withSeeds(seeds []seed, servers []found.Server, given bool, portOffset uint16) []seed {
+func withSeeds(seeds []seed, servers []bootstrap.Server, given bool, portOffset uint16) []seed {
 	seeds = slices.Clone(seeds)
 	for _, s := range servers {
 		i := slices.IndexFunc(seeds, func(o seed) bool { return o.Address == s.Address })
@@ -100,12 +100,12 @@ func withSeeds(seeds []seed, servers []found.Server, given bool, portOffset uint
 }
 
 // addSeed adds a seed. In a full table it replaces an address that the members have left.
-func addSeed(seeds []seed, members []found.Server, s seed) []seed {
+func addSeed(seeds []seed, members []bootstrap.Server, s seed) []seed {
 	if len(seeds) < maxSeeds {
 		return append(seeds, s)
 	}
 	for i, old := range seeds {
-		isThere := func(m found.Server) bool { return m.Address == old.Address }
+		isThere := func(m bootstrap.Server) bool { return m.Address == old.Address }
 		if !old.given && !slices.ContainsFunc(members, isThere) {
 			seeds[i] = s
 			break

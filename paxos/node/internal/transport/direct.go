@@ -7,7 +7,6 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/call"
-	"wirepaxos/paxos/internal/shell/found"
 )
 
 // Bootstrap frames and call frames are direct: they have no stream and no link, and bypass the open
@@ -33,7 +32,7 @@ func (t *Transport) AcceptCalls() (mtu int) {
 }
 
 func (t *Transport) isDirect(pt *port, f *dataplane.Frame) bool {
-	if found.Is(f.Data) {
+	if bootstrap.Is(f.Data) {
 		return t.direct.bootstraps
 	}
 	return t.direct.calls && pt == t.ports[0] && call.Is(f.Data)
@@ -49,7 +48,7 @@ func (t *Transport) readDirect(pt *port, f *dataplane.Frame, in *Input) Kind {
 		in.Data = f.Data
 		return Call
 	}
-	h, text, drop := found.Read(f.Data, t.id.group, t.guard)
+	h, text, drop := bootstrap.Read(f.Data, t.id.group, t.guard)
 	if drop != paxos.DropNone {
 		t.drop(pt, f.Peer, drop)
 		if drop == paxos.DropSeal || drop == paxos.DropPlain || drop == paxos.DropCheck {
@@ -93,7 +92,7 @@ func (pt *port) flushAimed() {
 
 // SendBootstrap sends a bootstrap frame to the node h.To, if there is a route. Like all direct
 // frames it is dropped if the port is full: questions are repeated.
-func (t *Transport) SendBootstrap(h found.Header, text []byte) {
+func (t *Transport) SendBootstrap(h bootstrap.Header, text []byte) {
 	if r := &t.routes[h.To]; r.port != nil {
 		t.sendBootstrap(r.port, r.peer, h, text)
 	}
@@ -101,7 +100,7 @@ func (t *Transport) SendBootstrap(h found.Header, text []byte) {
 
 // SendBootstrapTo sends a bootstrap frame to an address on the first port, unless a peer has that
 // address: SendBootstrap reaches it.
-func (t *Transport) SendBootstrapTo(to dataplane.Addr, h found.Header, text []byte) {
+func (t *Transport) SendBootstrapTo(to dataplane.Addr, h bootstrap.Header, text []byte) {
 	pt := t.ports[0]
 	hasPeer := slices.ContainsFunc(t.links.peers, func(p *peer) bool {
 		a := p.addr() // MACs are compared only where there is no IP address
@@ -113,14 +112,14 @@ func (t *Transport) SendBootstrapTo(to dataplane.Addr, h found.Header, text []by
 }
 
 // ReplyBootstrap sends a bootstrap frame to the source of the current frame.
-func (t *Transport) ReplyBootstrap(h found.Header, text []byte) {
+func (t *Transport) ReplyBootstrap(h bootstrap.Header, text []byte) {
 	pt, f := t.rx.port, t.rx.frame
 	if f.Peer != pt.unknown || t.aimAt(pt, pt.roamer.Source(f)) {
 		t.sendBootstrap(pt, f.Peer, h, text)
 	}
 }
 
-func (t *Transport) sendBootstrap(pt *port, to dataplane.Peer, h found.Header, text []byte) {
+func (t *Transport) sendBootstrap(pt *port, to dataplane.Peer, h bootstrap.Header, text []byte) {
 	h.Group = t.id.group
 	bootstrap.Send(pt.device, &pt.direct, to, h, text, t.guard)
 }

@@ -7,7 +7,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
 
@@ -25,7 +25,8 @@ func TestUnknownAddressesShareOnePeer(t *testing.T) {
 		h := w.startAll()[1]
 		h.AcceptBootstrap()
 		h.AcceptCalls()
-		asked := found.Write(make([]byte, found.FrameSize), found.Header{Group: 1}, nil, h.guard)
+		asked := bootstrap.Write(make([]byte, bootstrap.FrameSize), bootstrap.Header{Group: 1},
+			nil, h.guard)
 		h.Port.Inject(asked, fakeport.Addr(reply))
 		if in := new(Input); h.Poll(0) != 1 || h.NextFrame(in) != Bootstrap || !in.Unknown ||
 			in.Source != fakeport.Addr(reply) {
@@ -38,8 +39,8 @@ func TestUnknownAddressesShareOnePeer(t *testing.T) {
 		}
 		sends := []func(){
 			func() { h.challenge(h.routes[3].link, nil) },
-			func() { h.SendBootstrapTo(fakeport.Addr(question), found.Header{}, nil) },
-			func() { h.ReplyBootstrap(found.Header{Answer: true}, nil) },
+			func() { h.SendBootstrapTo(fakeport.Addr(question), bootstrap.Header{}, nil) },
+			func() { h.ReplyBootstrap(bootstrap.Header{Answer: true}, nil) },
 			func() { h.SendCall(fakeport.Addr(result), []byte("result")) },
 		}
 		for _, i := range rand.New(rand.NewPCG(seed, 0)).Perm(len(sends)) {
@@ -54,9 +55,9 @@ func TestUnknownAddressesShareOnePeer(t *testing.T) {
 				return
 			case string(frame) == "result":
 				want = result
-			case found.Is(frame) && len(frame) == found.FrameSize:
+			case bootstrap.Is(frame) && len(frame) == bootstrap.FrameSize:
 				want = question
-			case found.Is(frame):
+			case bootstrap.Is(frame):
 				want = reply
 			}
 			if to == fakeport.Addr(want) {
@@ -73,7 +74,7 @@ func TestUnknownAddressesShareOnePeer(t *testing.T) {
 func TestDirectFramesCostNoMoreThanNeeded(t *testing.T) {
 	h := newInternet(t, 1, true, cluster.LinkUDP4).startAll()[1]
 	h.FlushCalls()
-	h.SendBootstrapTo(fakeport.Addr(2), found.Header{}, nil)
+	h.SendBootstrapTo(fakeport.Addr(2), bootstrap.Header{}, nil)
 	for range 3 {
 		h.SendCall(fakeport.Addr(16), []byte("result"))
 	}

@@ -6,7 +6,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/longframe"
 	"wirepaxos/paxos/internal/core/wire"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/paths"
 )
 
@@ -28,10 +28,10 @@ type Input struct {
 	Roles   cluster.Roles // of the sender
 
 	// These are for the other kinds.
-	Header  found.Header   // of a bootstrap frame
-	Data    []byte         // the text of a bootstrap frame, or the whole frame of a call
-	Source  dataplane.Addr // zero if the port has no addresses
-	Unknown bool           // no peer has that address
+	Header  bootstrap.Header // of a bootstrap frame
+	Data    []byte           // the text of a bootstrap frame, or the whole frame of a call
+	Source  dataplane.Addr   // zero if the port has no addresses
+	Unknown bool             // no peer has that address
 }
 
 // cursor is the position in the burst of the last Poll.

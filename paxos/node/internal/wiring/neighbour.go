@@ -12,7 +12,7 @@ import (
 	"wirepaxos/internal/connlimit"
 	"wirepaxos/internal/forksafe"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/internal/shell/found"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
 // A client on another queue of a replica's NIC cannot discover the cluster over the network. A
@@ -53,10 +53,10 @@ func ServeNeighbours(local cluster.Endpoint, status func() []byte) (net.Listener
 
 // AskNeighbour returns the status of a replica on this NIC, or the zero Status. Like a ring, it
 // accepts only a process of the same user.
-func AskNeighbour(e cluster.Endpoint) found.Status {
+func AskNeighbour(e cluster.Endpoint) bootstrap.Status {
 	c, err := net.DialUnix("unix", nil, neighbourSocket(e))
 	if err != nil {
-		return found.Status{}
+		return bootstrap.Status{}
 	}
 	defer c.Close()
 	trusted := false
@@ -67,10 +67,10 @@ func AskNeighbour(e cluster.Endpoint) found.Status {
 		})
 	}
 	_ = c.SetDeadline(time.Now().Add(time.Second)) // the replica may be stopped
-	text, err := io.ReadAll(io.LimitReader(c, found.MaxStatus))
-	s, wrong := found.Parse(text)
+	text, err := io.ReadAll(io.LimitReader(c, bootstrap.MaxStatus))
+	s, wrong := bootstrap.Parse(text)
 	if !trusted || err != nil || wrong != nil {
-		return found.Status{}
+		return bootstrap.Status{}
 	}
 	return s
 }

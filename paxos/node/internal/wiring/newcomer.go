@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"wirepaxos/internal/netlist"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
-	"wirepaxos/paxos/internal/shell/found"
 )
 
 // A leader refuses a new member at an address that cannot work. It accepts a name that does not
@@ -18,7 +18,7 @@ import (
 
 // CheckNewcomer returns why an address cannot be that of a new member beside the others, or nil.
 // It waits up to timeout for names.
-func (r *Resolver) CheckNewcomer(address string, members []found.Server,
+func (r *Resolver) CheckNewcomer(address string, members []bootstrap.Server,
 	timeout time.Duration) error {
 	resolved := make([][]netip.AddrPort, 1+len(members))
 	var lookups sync.WaitGroup

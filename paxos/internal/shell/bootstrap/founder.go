@@ -1,15 +1,14 @@
-// Package found implements cluster bootstrap: the listed servers agree on an initial configuration
-// (Charter), and empty nodes and clients discover it. PROTOCOL.md, "Bootstrap", has the rules F1 to
-// F9 and their proof.
+// Package bootstrap lets the listed servers agree on an initial configuration (Charter), and empty
+// nodes and clients discover it. PROTOCOL.md, "Bootstrap", has the rules F1 to F9 and their proof.
 //
-// The package is pure. Its caller makes a Founder, and repeats these steps until it has Begun:
+// A Founder has the rules, and is pure. Its Run repeats these steps until it has Begun:
 //
 //  1. It writes Kept to disk, if that has changed.
 //  2. It asks the other servers of the list with Nonce, and answers their requests with Status.
 //  3. It asks back any other node that has a roster, under the index Unlisted.
 //  4. It gives each answer to Take, and calls Listen(false) when no cluster was heard for a while.
 //     If the node is Torn then, it calls ListenAgain.
-package found
+package bootstrap
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package found
+package bootstrap
 
 import "slices"
 

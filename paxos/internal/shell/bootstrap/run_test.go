@@ -9,10 +9,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
-	"wirepaxos/paxos/internal/shell/found"
-	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/seal"
 )
 
@@ -25,7 +22,7 @@ type port struct {
 
 const unknown = 9
 
-func (p *port) MTU() int                                        { return found.FrameSize }
+func (p *port) MTU() int                                        { return FrameSize }
 func (p *port) Flush()                                          {}
 func (p *port) Free([]dataplane.Frame)                          {}
 func (p *port) Arm() bool                                       { return true }
@@ -43,7 +40,7 @@ func (p *port) RxBurst(frames []dataplane.Frame) int {
 }
 
 func (p *port) Alloc(frames []dataplane.Frame) int {
-	frames[0].Data = make([]byte, found.FrameSize)
+	frames[0].Data = make([]byte, FrameSize)
 	return 1
 }
 
@@ -53,38 +50,38 @@ func (p *port) TxBurst(frames []dataplane.Frame) int {
 }
 
 // grown returns the status of a node in a cluster that 10.0.0.1 founded alone, and that has three.
-func grown(id uint16) found.Status {
+func grown(id uint16) Status {
 	roster := paxos.Roster{Version: 5}
 	for n := range paxos.NodeID(3) {
 		roster = roster.With(wire.Replica{Node: n + 1, Since: 1,
 			Address: fmt.Sprintf("10.0.0.%d:7471", n+1)})
 	}
-	s := found.Status{Phase: found.Begun, Identity: 7, Charter: found.Charter{Cluster: 77,
-		Servers: []found.Server{{ID: 1, Identity: 7}}}}.Adopt(roster)
+	s := Status{Phase: Begun, Identity: 7, Charter: Charter{Cluster: 77,
+		Servers: []Server{{ID: 1, Identity: 7}}}}.Adopt(roster)
 	s.ID = id
 	return s
 }
 
 // firstNode starts the founder of that cluster with its first command line.
-func firstNode(t *testing.T, c Config) *Run { return startNode(t, c, "10.0.0.1", 1) }
+func firstNode(t *testing.T, c Config) *Run { return startNode(t, c, 1, "10.0.0.1:7471") }
 
-func startNode(t *testing.T, c Config, list string, id uint16) *Run {
-	var err error
-	c.File, err = cluster.FromPeers(list)
-	if err == nil {
-		c.Pin, _, err = storage.OpenPin(t.TempDir())
+// noPin keeps nothing, since these tests restart no node.
+type noPin struct{}
+
+func (noPin) Check() error      { return nil }
+func (noPin) Save(Status) error { return nil }
+
+func startNode(t *testing.T, c Config, id uint16, addresses ...string) *Run {
+	for i, address := range addresses {
+		c.List.Servers = append(c.List.Servers, Server{ID: uint16(i + 1), Address: address})
 	}
+	c.Address, c.Draw = addresses[id-1], rand.Uint64
+	c.Listens, c.Permitted = true, true
+	f, err := New(c, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { c.Pin.Close() })
-	c.Node, c.Draw = id, rand.Uint64
-	c.Permitted = true
-	r, err := New(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r
+	return NewRun(f, RunConfig{Group: 1, Node: paxos.NodeID(id), Pin: noPin{}})
 }
 
 // A claim under another key, or without a key from a public address, is not believed. It keeps the
@@ -103,20 +100,20 @@ func TestWhoMayClaim(t *testing.T) {
 		r := firstNode(t, Config{})
 		p := &port{host: dataplane.Addr{IP: netip.AddrPortFrom(netip.MustParseAddr(c.host), 7471)}}
 		r.Connect(p, []dataplane.Peer{dataplane.NoPeer}, c.own)
-		send := func(h found.Header, text []byte) {
-			p.in = append(p.in, found.Write(make([]byte, found.FrameSize), h, text, c.guard))
+		send := func(h Header, text []byte) {
+			p.in = append(p.in, Write(make([]byte, FrameSize), h, text, c.guard))
 		}
 		for now := paxos.Time(1); now < 20e9 && !r.Done(); now += AskInterval {
 			if now%1e9 == 1 {
-				send(found.Header{Group: 1, Roster: 5, From: 2, To: 1}, nil)
+				send(Header{Group: 1, Roster: 5, From: 2, To: 1}, nil)
 			}
 			if _, err := r.Step(now); err != nil {
 				t.Fatal(err)
 			}
 			for ; len(p.out) > 0; p.out = p.out[1:] {
-				h, _, _ := found.Read(p.out[0], 1, c.guard)
+				h, _, _ := Read(p.out[0], 1, c.guard)
 				h = h.Reply()
-				h.Leadership = found.Led
+				h.Leadership = Led
 				send(h, grown(2).Encode())
 			}
 		}
@@ -130,7 +127,7 @@ func TestWhoMayClaim(t *testing.T) {
 // Frames of a running cluster make a node listen for longer, but not for ever.
 func TestListensBeforeItFounds(t *testing.T) {
 	var w paxos.FrameWriter
-	heartbeat := make([]byte, found.FrameSize)
+	heartbeat := make([]byte, FrameSize)
 	w.Start(heartbeat, paxos.FrameHeader{Cluster: 77, Group: 1, Sender: 2, Destination: 1})
 	w.Append(&paxos.Message{Kind: paxos.KindPath})
 	heartbeat = heartbeat[:w.Finish()]
@@ -155,14 +152,14 @@ func TestStoppedClusterIsForgotten(t *testing.T) {
 	p := &port{host: dataplane.Addr{IP: netip.MustParseAddrPort("10.0.0.2:7471")}}
 	r.Connect(p, []dataplane.Peer{dataplane.NoPeer}, nil)
 	old, recovered := grown(3), grown(2)
-	old.Leadership, recovered.Leadership = found.Leaderless, found.Led
+	old.Leadership, recovered.Leadership = Leaderless, Led
 	recovered.Cluster, recovered.Settings = 78, []string{"first=9"}
 	const oldStops = 10e9
 	now := paxos.Time(1)
 	for ; now < 3*oldStops && !r.Done(); now += AskInterval {
-		r.Take(found.Unlisted, r.Nonce(), recovered)
+		r.Take(Unlisted, r.Nonce(), recovered)
 		if now < oldStops {
-			r.Take(found.Unlisted, r.Nonce(), old)
+			r.Take(Unlisted, r.Nonce(), old)
 		}
 		if _, err := r.Step(now); err != nil {
 			t.Fatal(err)
@@ -178,11 +175,11 @@ func TestTornNodeJoinsTheOriginal(t *testing.T) {
 	r := firstNode(t, Config{NoFound: true})
 	r.Connect(&port{}, []dataplane.Peer{dataplane.NoPeer}, nil)
 	original, drill := grown(3), grown(2)
-	original.Leadership, original.Settings = found.Led, []string{"first=5"}
-	drill.Leadership, drill.Cluster, drill.Settings = found.Led, 78, []string{"first=9"}
+	original.Leadership, original.Settings = Led, []string{"first=5"}
+	drill.Leadership, drill.Cluster, drill.Settings = Led, 78, []string{"first=9"}
 	for now := paxos.Time(1); now < 20e9 && !r.Done(); now += AskInterval {
-		r.Take(found.Unlisted, r.Nonce(), drill)
-		r.Take(found.Unlisted, r.Nonce(), original)
+		r.Take(Unlisted, r.Nonce(), drill)
+		r.Take(Unlisted, r.Nonce(), original)
 		if _, err := r.Step(now); err != nil {
 			t.Fatal(err)
 		}
