@@ -1,16 +1,12 @@
 package node
 
-import (
-	"context"
-
-	"wirepaxos/internal/vmgenid"
-)
+import "context"
 
 // openGeneration begins to follow the kernel's log. Call it before the incarnation is drawn. A
 // snapshot cannot harm a process that is the whole cluster and has no nonces.
 func (p *Process) openGeneration(hasKeys, isWholeCluster bool) {
 	if hasKeys || !isWholeCluster {
-		p.generation, _ = vmgenid.Open()
+		p.generation, _ = openKernelLog()
 	}
 }
 
