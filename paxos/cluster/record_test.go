@@ -348,8 +348,8 @@ func TestRecordsThatAreNotLost(t *testing.T) {
 // After a disaster recovery no loss takes a node back to its old cluster.
 func TestPinOfAnEndedCluster(t *testing.T) {
 	f, next := recordFile(StorageWAL), recordFile(StorageWAL)
-	next.Cluster, next.Charter = 9, []byte(pinOf(9, bootstrap.Origin{Root: 7, Parent: 7,
-		Born: 200}))
+	next.Cluster, next.Charter = 9, []byte(pinOf(9,
+		bootstrap.Origin{Root: 7, Parent: 7, Born: 200}))
 	pin := withSum(next.Charter)
 	atEveryCut(format2Disk(t, f),
 		func(d *crashDisk) {

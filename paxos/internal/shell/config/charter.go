@@ -85,8 +85,8 @@ func AddressOf(f *cluster.File, n cluster.Node) string {
 
 // Complete returns a copy of the file with the cluster id, settings and nodes of s. list is the
 // Charter of the file. s.ID is 0 for a client.
-func Complete(given *cluster.File, list bootstrap.Charter, s bootstrap.Status) (*cluster.File,
-	error) {
+func Complete(given *cluster.File, list bootstrap.Charter, s bootstrap.Status) (
+	*cluster.File, error) {
 	f := *given
 	f.Cluster, f.Groups, f.Firsts, f.Seeds = s.Cluster, nil, nil, given.Acceptors()
 	err := readSettings(&f, s.Settings)
@@ -112,8 +112,8 @@ func readSettings(f *cluster.File, settings []string) error {
 }
 
 // Relist returns a copy of one group's file with the nodes of s. The file has those of before.
-func Relist(given *cluster.File, before bootstrap.Charter, s bootstrap.Status) (*cluster.File,
-	error) {
+func Relist(given *cluster.File, before bootstrap.Charter, s bootstrap.Status) (
+	*cluster.File, error) {
 	f := *given
 	err := relist(&f, before, s, PortOffset(given, s.Charter))
 	f.Charter = s.Encode()

@@ -19,8 +19,8 @@ func TestPortsOfGroupsOverlap(t *testing.T) {
 	list, _ := Charter(given)
 	s := bootstrap.Status{Phase: bootstrap.Begun, ID: 1, Identity: 7,
 		Charter: bootstrap.Charter{Cluster: 9,
-			Settings: list.Settings, Servers: []bootstrap.Server{{ID: 1, Identity: 7,
-				Address: "a:7000"}}}}
+			Settings: list.Settings,
+			Servers:  []bootstrap.Server{{ID: 1, Identity: 7, Address: "a:7000"}}}}
 	s = s.Adopt(paxos.Roster{Version: 3, Replicas: []wire.Replica{
 		{Node: 1, Since: 1, Address: "a:7000"}, {Node: 2, Since: 3, Address: "b:7001"},
 		{Node: 3, Since: 2, Address: "b:7000"}, {Node: 4, Since: 3, Address: "no!address"}}})

@@ -142,8 +142,8 @@ func TestConflictIsOnlyAWarning(t *testing.T) {
 	p, logged := newPeer1(t, 1, nil, false), 0
 	p.config.Warn = func(string, ...any) { logged++ }
 	for range 3 {
-		p.hear(bootstrap.Header{Answer: true, Leadership: bootstrap.Led}, otherCluster(originAt(t,
-			5)), nil,
+		p.hear(bootstrap.Header{Answer: true, Leadership: bootstrap.Led},
+			otherCluster(originAt(t, 5)), nil,
 			dataplane.Addr{IP: netip.MustParseAddrPort("10.0.0.2:7471")})
 	}
 	if p.View().IsClaimed() || logged != 1 || p.Conflict(2) == "" || p.Conflict(9e9) != "" {
