@@ -72,11 +72,6 @@ func (a *Acceptor) RecallAgain(retry Time) {
 	r.follow(&a.members)
 }
 
-// Logged does nothing.
-//
-// Deprecated: Only answers of release 0.2.0 to a Recall needed the present end of the WAL.
-func (a *Acceptor) Logged(sequence uint64) {}
-
 // checkRollback sends requests and handles answers, before anything else in a burst. It reports
 // whether the acceptor may promise and vote. If some nodes stay silent, the acceptor waits until it
 // makes a quorum with those that answered: before that nobody needs its vote.

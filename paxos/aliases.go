@@ -240,45 +240,41 @@ const (
 
 // The kinds of messages.
 const (
-	KindSubmit    = wire.KindSubmit
-	KindBusy      = wire.KindBusy
-	KindPrepare   = wire.KindPrepare
-	KindPromise   = wire.KindPromise
-	KindPreempted = wire.KindPreempted
-	KindAccept    = wire.KindAccept
-	KindAccepted  = wire.KindAccepted
-	KindHeartbeat = wire.KindHeartbeat
-	KindReply     = wire.KindReply
-	KindHi        = wire.KindHi
-	KindOK        = wire.KindOK
-	KindDelete    = wire.KindDelete
-	KindRepeat    = wire.KindRepeat
-	KindStored    = wire.KindStored
-	KindTrimmed   = wire.KindTrimmed
-	KindRefused   = wire.KindRefused
-	// Deprecated: no role sends or handles this kind.
-	KindCheckpointAsk = wire.KindCheckpointAsk
-	// Deprecated: likewise.
-	KindCheckpointPage = wire.KindCheckpointPage
-	KindHeard          = wire.KindHeard
-	KindProbe          = wire.KindProbe
-	KindProbed         = wire.KindProbed
-	KindHandover       = wire.KindHandover
-	KindSubmitPart     = wire.KindSubmitPart
-	KindSession        = wire.KindSession
-	KindMembers        = wire.KindMembers
-	KindStateAsk       = wire.KindStateAsk
-	KindStatePart      = wire.KindStatePart
-	KindRead           = wire.KindRead
-	KindReadMark       = wire.KindReadMark
-	KindRecall         = wire.KindRecall
-	KindWord           = wire.KindWord
-	KindPath           = wire.KindPath
-	KindPiece          = wire.KindPiece
-	KindHash           = wire.KindHash
-	KindDigest         = wire.KindDigest
-	KindAck            = wire.KindAck
-	KindAdmin          = wire.KindAdmin
+	KindSubmit     = wire.KindSubmit
+	KindBusy       = wire.KindBusy
+	KindPrepare    = wire.KindPrepare
+	KindPromise    = wire.KindPromise
+	KindPreempted  = wire.KindPreempted
+	KindAccept     = wire.KindAccept
+	KindAccepted   = wire.KindAccepted
+	KindHeartbeat  = wire.KindHeartbeat
+	KindReply      = wire.KindReply
+	KindHi         = wire.KindHi
+	KindOK         = wire.KindOK
+	KindDelete     = wire.KindDelete
+	KindRepeat     = wire.KindRepeat
+	KindStored     = wire.KindStored
+	KindTrimmed    = wire.KindTrimmed
+	KindRefused    = wire.KindRefused
+	KindHeard      = wire.KindHeard
+	KindProbe      = wire.KindProbe
+	KindProbed     = wire.KindProbed
+	KindHandover   = wire.KindHandover
+	KindSubmitPart = wire.KindSubmitPart
+	KindSession    = wire.KindSession
+	KindMembers    = wire.KindMembers
+	KindStateAsk   = wire.KindStateAsk
+	KindStatePart  = wire.KindStatePart
+	KindRead       = wire.KindRead
+	KindReadMark   = wire.KindReadMark
+	KindRecall     = wire.KindRecall
+	KindWord       = wire.KindWord
+	KindPath       = wire.KindPath
+	KindPiece      = wire.KindPiece
+	KindHash       = wire.KindHash
+	KindDigest     = wire.KindDigest
+	KindAck        = wire.KindAck
+	KindAdmin      = wire.KindAdmin
 )
 
 // The flags of messages.

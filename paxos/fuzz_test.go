@@ -48,7 +48,7 @@ func samples() []Message {
 		{Kind: KindStored, Ballot: b, Total: uint32(len(batch)), Data: batch},
 		{Kind: KindTrimmed, Low: 1},
 		{Kind: KindRefused, Ballot: b, Reason: ReasonStoreFull},
-		{Kind: KindCheckpointPage, Data: ranges}, // reserved
+		{Kind: wire.KindCheckpointPage, Data: ranges}, // reserved
 		{Kind: KindSession, Client: 9, Sequence: 1, Token: 7,
 			Status: StatusOpened, Generation: 1},
 		{Kind: KindStateAsk, Instance: 1, Token: 7, Sequence: 1 << 40, Total: 9, Flags: FlagTail},

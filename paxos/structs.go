@@ -212,10 +212,6 @@ type Membership = wire.Membership
 //	// Token depends on the kind: see OpenToken, AcceptorIdentity, Recaller, SupportedLevel, ReadID
 //	// and SnapshotID.
 //	Token uint64
-//
-//	// Deprecated: no kind has these fields.
-//	Values, Hash uint64
-//	Page, Pages  uint32
 type Message = wire.Message
 
 // Replica is an entry of a Roster.

@@ -45,9 +45,6 @@ type PeersOptions struct {
 
 // Defaults and limits of PeersOptions.
 const (
-	// Deprecated: The default is nine rounds, since five have no confidence interval.
-	PeersRounds = 5
-
 	PeersQuickRounds                  = 3
 	PeersDuration, PeersQuickDuration = 2 * time.Second, 500 * time.Millisecond
 	PeersWarmup, PeersQuickWarmup     = 500 * time.Millisecond, 300 * time.Millisecond

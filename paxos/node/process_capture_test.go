@@ -86,7 +86,7 @@ func (r *rig) capturePorts(socket string, wait time.Duration, early bool) int {
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	file, began := filepath.Join(t.TempDir(), "f"), time.Now()
-	total, err := Capture(ctx, socket, file, length, everything)
+	total, err := control.Capture(ctx, socket, file, length, everything)
 	if err != nil || total.Kept != total.Packets {
 		t.Fatalf("for %v: %+v, %v", length, total, err)
 	}
@@ -124,7 +124,7 @@ func TestCaptureRefuses(t *testing.T) {
 	r, socket := captured(t)
 	refused := func(want, socket, file string, length time.Duration, o capture.Options) {
 		t.Helper()
-		if _, err := Capture(t.Context(), socket, file, length, o); err == nil ||
+		if _, err := control.Capture(t.Context(), socket, file, length, o); err == nil ||
 			!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%v, want %q", err, want)
 		}
@@ -141,7 +141,7 @@ func TestCaptureRefuses(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	first := make(chan error, 1)
 	go func() {
-		_, err := Capture(ctx, socket, os.DevNull, time.Hour, everything)
+		_, err := control.Capture(ctx, socket, os.DevNull, time.Hour, everything)
 		first <- err
 	}()
 	stalltest.Await(t, "the first capture runs", r.isTapped)
@@ -151,7 +151,7 @@ func TestCaptureRefuses(t *testing.T) {
 		t.Error(err)
 	}
 	for _, request := range []string{"capture", "capture 1 2 3", "capture x 1"} {
-		if err := Ask(socket, request, new(capture.Start)); err == nil {
+		if err := control.Ask(socket, request, new(capture.Start)); err == nil {
 			t.Errorf("%q was answered", request)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/node"
 )
 
@@ -150,7 +151,7 @@ func start(t *testing.T, f *cluster.File, id uint16, dir string, source node.Sou
 	return m
 }
 
-func (m *member) learner(t *testing.T) node.LearnerStatus {
+func (m *member) learner(t *testing.T) control.LearnerStatus {
 	s, err := m.Status()
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ import (
 //
 // Reader, Source, Takes and Deliver go into node.Config. Passive is also the learner's node.State.
 //
-// Deprecated: Only the simulator needs it. Use Open, and test a machine with package replicatest.
+// A service uses Open instead, and tests its machine with package replicatest.
 type Passive struct {
 	core
 	Reader node.Reader
@@ -27,8 +27,6 @@ type Passive struct {
 
 // NewPassive makes a replica for one run of a node. sent gets each value that the client
 // takes, before it leaves.
-//
-// Deprecated: Only the simulator needs it: see Passive.
 func NewPassive(f *cluster.File, m Machine, sent func(id client.SessionID, sequence uint64,
 	value []byte)) *Passive {
 	p := &Passive{}
@@ -136,8 +134,6 @@ func (p *Passive) Restore(r io.Reader) error {
 }
 
 // Call is a call of Passive.Submit or Passive.Read.
-//
-// Deprecated: Only the simulator needs it: see Passive.
 type Call struct {
 	request *request    // nil: it goes in parts
 	parts   *submission // else nil

@@ -1,7 +1,5 @@
 package sim
 
-//lint:file-ignore SA1019 replica.Passive is deprecated for users, and made for the simulator.
-
 import (
 	"encoding/binary"
 	"errors"

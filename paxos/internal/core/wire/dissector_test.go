@@ -67,8 +67,7 @@ func randomMessage(t *testing.T, r *rand.Rand, k Kind) (m Message) {
 		High: Instance(number(1 << 60)), Client: ClientID(r.Uint64()),
 		Sequence: number(MaxSequence), Sent: Time(number(1 << 62)), Age: Time(number(1 << 60)),
 		Question: uint32(number(1 << 31)), LeaseMs: uint32(number(1 << 31)),
-		Token: r.Uint64(), Values: r.Uint64(), Hash: r.Uint64(),
-		Page: uint32(number(1 << 30)), Offset: uint32(number(1 << 20)), Data: randomData(r, k),
+		Token: r.Uint64(), Offset: uint32(number(1 << 20)), Data: randomData(r, k),
 	}
 	made.Until, made.Promised = made.Instance+Instance(number(1<<60)), made.Ballot+1<<56
 	if formats[k].epoch {
@@ -76,7 +75,7 @@ func randomMessage(t *testing.T, r *rand.Rand, k Kind) (m Message) {
 	} else {
 		made.Epoch = 0
 	}
-	made.Pages, made.Total = made.Page+1, made.Offset+uint32(len(made.Data))+1
+	made.Total = made.Offset + uint32(len(made.Data)) + 1
 	if (k == KindAccept || k == KindStored) && r.IntN(4) > 0 { // else it is a fragment
 		made.Offset, made.Total = 0, uint32(len(made.Data))
 	}

@@ -159,8 +159,7 @@ func TestSameContent(t *testing.T) {
 	if !m.SameContent(&o) || !m.SameContent(&m) || !new(Message).SameContent(new(Message)) {
 		t.Fatal("a message does not say what it says")
 	}
-	ignored := map[string]bool{"From": true, "To": true, "FromIncarnation": true, "FromSeat": true,
-		"Values": true, "Hash": true, "Page": true, "Pages": true} // these four are deprecated
+	ignored := map[string]bool{"From": true, "To": true, "FromIncarnation": true, "FromSeat": true}
 	kind := reflect.TypeFor[Message]()
 	for i := range kind.NumField() {
 		name := kind.Field(i).Name

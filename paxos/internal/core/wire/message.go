@@ -27,9 +27,8 @@ const (
 	KindTrimmed // acceptor → learner, proposer: that lies below the low watermark
 	KindRefused // acceptor → proposer, learner: it does not vote, and why
 
-	// Deprecated: no role sends or handles this kind. Its number stays reserved.
+	// No role sends or handles these two kinds. Their numbers stay reserved.
 	KindCheckpointAsk
-	// Deprecated: likewise.
 	KindCheckpointPage
 
 	// failure detection and elections
@@ -121,10 +120,6 @@ type Message struct {
 	// Token depends on the kind: see OpenToken, AcceptorIdentity, Recaller, SupportedLevel, ReadID
 	// and SnapshotID.
 	Token uint64
-
-	// Deprecated: no kind has these fields.
-	Values, Hash uint64
-	Page, Pages  uint32
 }
 
 // SameContent reports whether m and o differ only in sender and destination. Data is the same if it

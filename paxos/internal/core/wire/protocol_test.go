@@ -68,8 +68,7 @@ func distinct(k Kind) Message {
 	return Message{
 		Kind: k, Ballot: 101, Promised: 102, Instance: 103, Until: 104, Low: 105, High: 106,
 		Client: 107, Sequence: 108, Generation: 109, Status: 110, Offset: 111, Total: 112,
-		Sent: 113, Age: 114, Question: 115, LeaseMs: 116, Token: 117, Values: 118, Hash: 119,
-		Page: 120, Pages: 121,
+		Sent: 113, Age: 114, Question: 115, LeaseMs: 116, Token: 117,
 	}
 }
 

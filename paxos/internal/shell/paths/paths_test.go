@@ -8,116 +8,9 @@ import (
 	"wirepaxos/paxos"
 )
 
-const (
-	mtu   = 9000
-	retry = 10
-	there = paxos.NodeID(2)
-)
+const mtu = 9000
 
-var (
-	small = paxos.Message{Kind: paxos.KindSubmit, Data: make([]byte, 100)}
-	large = paxos.Message{Kind: paxos.KindSubmit, Data: make([]byte, 5000)}
-	alone = paxos.FrameHeaderSize + paxos.EncodedSize(&large) // a frame with it
-)
-
-// testLink is a table, and a process behind a path.
-type testLink struct {
-	Table
-	other   Table
-	carries int // bytes of a frame; 0: the process answers nothing
-	now     paxos.Time
-	asked   int
-}
-
-func newLink(carries int) *testLink {
-	l := &testLink{Table: NewTable(mtu, retry), other: NewTable(mtu, retry), carries: carries}
-	l.now = 1000
-	l.Watch(paxos.SetOf(there))
-	l.Started(there)
-	return l
-}
-
-// pass lets some retry times pass, with or without use for long frames.
-func (l *testLink) pass(retries int, busy bool) {
-	for range retries * retry {
-		if l.now++; busy {
-			l.Want(paxos.SetOf(there))
-		}
-		if l.now < l.Deadline() {
-			continue
-		}
-		for id := l.Next(l.now); id != 0; id = l.Next(l.now) {
-			long, short := l.Questions()
-			l.Asked(l.now, id)
-			l.asked++
-			for _, m := range []paxos.Message{long, short} {
-				if paxos.FrameHeaderSize+paxos.EncodedSize(&m) <= l.carries && l.other.Take(&m) {
-					m.From = there
-					l.Take(&m)
-				}
-			}
-		}
-	}
-}
-
-func (l *testLink) check(t *testing.T, when string, forSmall, forLarge int, narrow bool) {
-	t.Helper()
-	to := paxos.SetOf(there)
-	if s, g := l.Room(to, &small), l.Room(to, &large); s != forSmall || g != forLarge ||
-		l.Narrow(there) != narrow {
-		t.Errorf("%s: room for a small message %d, for a large one %d, narrow: %v; want %d, %d, %v",
-			when, s, g, l.Narrow(there), forSmall, forLarge, narrow)
-	}
-}
-
-func TestPathShrinksAndGrows(t *testing.T) {
-	l := newLink(mtu)
-	l.check(t, "at first", ShortMTU, alone, false)
-	l.pass(100, false)
-	if l.check(t, "after an answer", mtu, mtu, false); l.asked != 1 || l.Deadline() != never {
-		t.Errorf("an idle path was asked %d times, next at %d", l.asked, l.Deadline())
-	}
-	l.carries = mtu - 1
-	l.Want(paxos.SetOf(there)) // one long frame is enough to find out
-	l.pass(misses+1, false)
-	l.check(t, "when it has shrunk", ShortMTU, 0, true)
-	l.carries = mtu
-	l.pass(slower, true)
-	l.check(t, "when it has grown", mtu, mtu, false)
-	l.Started(there)
-	l.check(t, "after a restart there", ShortMTU, alone, false)
-}
-
-// A process of an earlier version answers nothing, and must never get fragments.
-func TestSilentProcess(t *testing.T) {
-	l := newLink(0)
-	l.pass(100, false)
-	l.check(t, "without an answer", ShortMTU, alone, false)
-	if l.asked != misses+1 || l.Deadline() != never {
-		t.Errorf("asked %d times, next at %d", l.asked, l.Deadline())
-	}
-	if l.pass(10*slower, true); l.asked > misses+1+10 {
-		t.Errorf("asked %d times under load", l.asked)
-	}
-}
-
-func TestProcessWithShorterFrames(t *testing.T) {
-	l := newLink(mtu)
-	l.other = NewTable(mtu-1, retry)
-	l.pass(misses+1, false)
-	l.check(t, "it takes less", ShortMTU, 0, true)
-}
-
-func TestUsualFramesNeedNoProof(t *testing.T) {
-	table := NewTable(ethernetMTU, retry)
-	table.Watch(paxos.SetOf(there))
-	table.Started(there)
-	table.Want(paxos.SetOf(there))
-	if room := table.Room(paxos.SetOf(there), &small); room != ethernetMTU ||
-		table.Deadline() != never {
-		t.Errorf("room %d, a question at %d", room, table.Deadline())
-	}
-}
+var large = paxos.Message{Kind: paxos.KindSubmit, Data: make([]byte, 5000)}
 
 // cutAll returns the fragments of a message with random bytes, which they do not share with p.
 func cutAll(p *Pieces, r *rand.Rand, from paxos.NodeID, size int) ([]byte, []paxos.Message) {
@@ -214,17 +107,13 @@ func TestMalformedPieces(t *testing.T) {
 }
 
 func TestPiecesAllocateNothing(t *testing.T) {
-	p, l := NewPieces(mtu), newLink(ShortMTU)
+	p := NewPieces(mtu)
 	if n := testing.AllocsPerRun(100, func() {
 		piece := p.Cut(&large)
 		for more := true; more; more = p.Next(&piece) {
 			p.Join(&piece)
 		}
 		p.Release()
-		l.now += slower * retry
-		l.Want(paxos.SetOf(there))
-		l.Asked(l.now, l.Next(l.now))
-		l.Questions()
 	}); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
