@@ -177,7 +177,7 @@ func (l *life) forceNewCluster() {
 	lost := l.victims(tolerated + 1 + l.rand.IntN(len(all)-tolerated-1))
 	l.voters = without(all, lost...)
 	l.say("%v lose their disks, and %v survive", lost, l.voters)
-	args := []string{"cluster", "new", "--from",
+	args := []string{"cluster", "recover", "--from",
 		filepath.Join(l.oneOf(l.voters).dir, "founded.toml")}
 	for _, m := range l.voters {
 		args = append(args, "--state", m.dir)

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -43,8 +42,8 @@ func (l *life) tryBackup() {
 	defer other.discard()
 	spare := other.machines[len(other.machines)-1]
 	l.backUp(m, spare.dir)
-	mustRun(l.t, l.tool, "cluster", "new", "--from", filepath.Join(spare.dir, "founded.toml"),
-		"--state", spare.dir, "--keep", m.String()) // its log may have gaps
+	mustRun(l.t, l.tool, "cluster", "recover", "--state", spare.dir,
+		"--keep", m.String()) // its log may have gaps
 	spare.id, spare.founder = m.id, false
 	spare.peers = spare.target()
 	other.start(spare)

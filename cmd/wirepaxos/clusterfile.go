@@ -68,8 +68,7 @@ replicas' identities go into a state directory beside the file, and the commands
 that start the processes are printed too.
 
 With --from it prints the file of an empty cluster with the same nodes and
-settings. With --state as well, it is the older form of "wirepaxos cluster
-recover": it takes the same --keep, --before and --drill, and prints the file.
+settings.
 
 With --groups the file has several groups. Each is a Paxos of its own, and a
 process runs all of them, each on a loop with its own queue, UDP port and core:
@@ -81,7 +80,6 @@ slower path through the kernel, and groups that share an EtherType lose some.`
 
 func newClusterNew() *cobra.Command {
 	var from string
-	dirs := node.HostDirs(nil)
 	var groups, local int
 	var source peers.Flags
 	c := &cobra.Command{
@@ -95,19 +93,13 @@ func newClusterNew() *cobra.Command {
   wirepaxos cluster new --from cluster.toml > new.toml`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if len(dirs.Names) > 0 && (from == "" || groups != 0) {
-				return errors.New("--state takes --from with the old cluster's file, and no --groups")
-			}
-			if err := checkRecoveryFlags(c, dirs); err != nil {
-				return err
-			}
 			if c.Flags().Changed("local") {
 				if from != "" || groups != 0 {
 					return errors.New("--local takes neither --from nor --groups: give one of them")
 				}
 				return printLocal(local, &source)
 			}
-			f, err := newFile(&source, from, dirs)
+			f, err := newFile(&source, from)
 			if err != nil {
 				return err
 			}
@@ -118,7 +110,7 @@ func newClusterNew() *cobra.Command {
 			if groups > 1 {
 				f.SetGroups(cluster.GroupsFrom(f.Group, groups)...)
 			}
-			if from != "" && len(dirs.Names) == 0 {
+			if from != "" {
 				warn("the new cluster is empty: to keep the data of one with storage " +
 					"\"wal\", run `wirepaxos cluster recover` instead")
 			}
@@ -129,22 +121,23 @@ func newClusterNew() *cobra.Command {
 	c.Flags().IntVar(&local, "local", 0, "number of replicas in a complete file for this machine")
 	c.Flags().IntVar(&groups, "groups", 0, "number of groups in the file")
 	c.Flags().StringVar(&from, "from", "", "cluster file whose nodes and settings to keep")
-	addRecoveryFlags(c, dirs)
 	source.AddList(c)
 	for _, name := range []string{"peers", "storage", "set"} {
 		c.MarkFlagsMutuallyExclusive(name, "from")
 	}
 	c.MarkFlagsMutuallyExclusive("peers", "local")
-	usage.GroupFlags(c, "Common", "local peers storage set groups from")
-	usage.GroupFlags(c, `Older form of "cluster recover"`, "state keep before drill")
 	return c
 }
 
 // newFile returns the file of --peers, that of --from, or one to fill in.
-func newFile(source *peers.Flags, from string, dirs *node.StateDirs) (*cluster.File, error) {
+func newFile(source *peers.Flags, from string) (*cluster.File, error) {
 	f := cluster.New()
 	if from != "" {
-		return recoverCluster(from, f.Cluster, dirs)
+		old, err := loadFile(from)
+		if err != nil {
+			return nil, err
+		}
+		return old, node.BeginAnew(old, f.Cluster, nil, os.Stderr)
 	}
 	if source.List != "" {
 		return source.Load(warn)

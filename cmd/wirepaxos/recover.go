@@ -67,13 +67,20 @@ func newClusterRecover() *cobra.Command {
 					"storage \"memory\", begin an empty cluster by " +
 					"`wirepaxos cluster new --from FILE`")
 			}
-			if err := checkRecoveryFlags(c, dirs); err != nil {
+			if err := checkRecoveryFlags(c); err != nil {
 				return err
 			}
 			return runRecover(dirs, from, out)
 		},
 	}
-	addRecoveryFlags(c, dirs)
+	c.Flags().StringArrayVar(&dirs.Names, "state", nil,
+		"state directory to recover from; name all survivors in one run")
+	c.Flags().Uint16Var(&dirs.Keep, "keep", 0,
+		"learner whose history and state to keep; also accepts a loss")
+	c.Flags().Uint64Var((*uint64)(&dirs.Before), "before", 0,
+		"drop the log from this instance on")
+	c.Flags().BoolVar(&dirs.Drill, "drill", false,
+		"try out a backup: the first directory's node becomes the only member")
 	c.Flags().StringVar(&from, "from", "",
 		"file of the old cluster (default: "+foundedFile+" in the state directories)")
 	c.Flags().StringVar(&out, "out", "",
@@ -93,7 +100,12 @@ func runRecover(dirs *node.StateDirs, from, out string) (err error) {
 		}
 	}
 	recoverTo := func(w io.Writer) error {
-		f, err := recoverCluster(from, cluster.New().Cluster, dirs)
+		f, err := loadFile(from)
+		if err != nil {
+			return err
+		}
+		dirs.Housekeeping = housekeeping.Is
+		_, err = dirs.BeginAnew(f, cluster.New().Cluster, os.Stderr)
 		if err != nil {
 			return err
 		}
@@ -146,41 +158,12 @@ func findFoundedFile(dirs []string) (first string, err error) {
 	return first, nil
 }
 
-// addRecoveryFlags adds the flags that "cluster recover" shares with its older form, "cluster new".
-func addRecoveryFlags(c *cobra.Command, dirs *node.StateDirs) {
-	c.Flags().StringArrayVar(&dirs.Names, "state", nil,
-		"state directory to recover from; name all survivors in one run")
-	c.Flags().Uint16Var(&dirs.Keep, "keep", 0,
-		"learner whose history and state to keep; also accepts a loss")
-	c.Flags().Uint64Var((*uint64)(&dirs.Before), "before", 0,
-		"drop the log from this instance on")
-	c.Flags().BoolVar(&dirs.Drill, "drill", false,
-		"try out a backup: the first directory's node becomes the only member")
-}
-
-func checkRecoveryFlags(c *cobra.Command, dirs *node.StateDirs) error {
-	for _, name := range []string{"keep", "before", "drill"} {
-		switch f := c.Flags().Lookup(name); {
-		case f.Changed && len(dirs.Names) == 0:
-			return fmt.Errorf("--%s takes --from and --state: name the old cluster's file and state "+
-				"directories", name)
-		case f.Changed && f.Value.String() == "0":
+func checkRecoveryFlags(c *cobra.Command) error {
+	for _, name := range []string{"keep", "before"} {
+		f := c.Flags().Lookup(name)
+		if f.Changed && f.Value.String() == "0" {
 			return fmt.Errorf("--%s 0: want 1 or more", name)
 		}
 	}
 	return nil
-}
-
-// recoverCluster returns the file of a new cluster that continues the one in path.
-func recoverCluster(path string, id uint64, dirs *node.StateDirs) (*cluster.File, error) {
-	f, err := loadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	if len(dirs.Names) == 0 {
-		return f, node.BeginAnew(f, id, nil, os.Stderr)
-	}
-	dirs.Housekeeping = housekeeping.Is
-	_, err = dirs.BeginAnew(f, id, os.Stderr)
-	return f, err
 }

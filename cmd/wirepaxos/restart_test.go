@@ -140,7 +140,7 @@ func TestAcceptorsRestarted(t *testing.T) {
 				t.Errorf("%d values were delivered when the cluster had stopped, %d a moment later",
 					before.Delivered, after.Delivered)
 			}
-			told := b.beginAnew()
+			told := b.beginAnew("")
 			if !strings.Contains(told, "cluster is empty") || strings.Count(told, "\n") > 1 {
 				t.Errorf("cluster new told %q", told)
 			}
@@ -209,16 +209,28 @@ func (b *bed) loseLog(id uint16, lose func(path string) error) {
 }
 
 // beginAnew does what the message says: every process ends, and the same nodes start as a cluster
-// with another id. It returns what people are told.
-func (b *bed) beginAnew(flags ...string) string {
+// with another id. It continues the state directory, unless that is "". It returns what people are
+// told.
+func (b *bed) beginAnew(state string) string {
 	b.t.Helper()
 	for _, q := range b.Processes {
 		b.stop(q.Nodes[0])
 	}
-	status, anew, stderr := runProgram(b.t, append([]string{"cluster", "new", "--from",
-		rig.FileIn(b.Dir)}, flags...)...)
+	from, out := rig.FileIn(b.Dir), filepath.Join(b.t.TempDir(), "new.toml")
+	args := []string{"cluster", "new", "--from", from}
+	if state != "" {
+		args = []string{"cluster", "recover", "--from", from, "--state", state, "--out", out}
+	}
+	status, anew, stderr := runProgram(b.t, args...)
 	if status != 0 {
-		b.t.Fatalf("cluster new: status %d: %s", status, stderr)
+		b.t.Fatalf("%s: status %d: %s", args, status, stderr)
+	}
+	if state != "" {
+		text, err := os.ReadFile(out)
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		anew = string(text)
 	}
 	old := b.File.Cluster
 	b.rewrite(anew)
@@ -245,7 +257,7 @@ func TestLongBeginsAnewWithItsState(t *testing.T) {
 	for id := uint16(1); id <= 2; id++ {
 		b.loseState(id)
 	}
-	told := b.beginAnew("--state", b.state())
+	told := b.beginAnew(b.state())
 	if !strings.Contains(told, "its acceptors were [1 2 3], and the votes of [1 2] are not") {
 		t.Errorf("people are told %q", told)
 	}

@@ -143,12 +143,4 @@ func (m *machines) recoverStore(auth string) {
 		m.do(id, recovery[3])
 	}
 	m.expect(1, auth+"STRLEN k", ":4")
-
-	// Machine 1 survives alone once more, and recovers by the command's older form.
-	for id := 1; id <= 3; id++ {
-		m.do(id, recovery[0])
-	}
-	m.do(1, "wirepaxos cluster new --from /var/lib/paxoskv/founded.toml --state /var/lib/paxoskv "+
-		"> /dev/null", recovery[3])
-	m.expect(1, auth+"STRLEN k", ":4")
 }

@@ -241,28 +241,15 @@ func TestLongRestoredMajority(t *testing.T) {
 	}
 }
 
-// olderRecovery is the recovery from lost state records that the runbook of 0.8.0 prints.
-const olderRecovery = `cd /var/lib/paxoskv && ls lost-*.first &&
-find . -type f ! -name '*.format-2' ! -name 'lost-*.first' ! -name founded.toml -delete &&
-for f in lost-*.first; do g=${f#lost-}; mv "$f" "${g%.first}"; done &&
- wirepaxos cluster new --from /etc/wirepaxos/paxoskv.toml --state . --keep 1 > new.toml`
-
 // All replicas lose their state records, and set their files aside at the next start. The recovery
 // keeps the writes in their checkpoints and those after them.
 func TestLongAllRecordsLost(t *testing.T) {
 	tier.Long(t)
-	t.Run("as printed", func(t *testing.T) {
-		s := newStoreWithoutRecords(t)
-		s.sh("find /var/lib/paxoskv -type f ! -name '*.lock' | xargs cksum > before")
-		s.do(commands(t, "## All state records are lost")[0])
-		s.sh("cut -d' ' -f3 before | xargs cksum | diff before -") // no file is gone or changed
-		s.resumeWithNewIdentities()
-	})
-	t.Run("older form", func(t *testing.T) {
-		s := newStoreWithoutRecords(t)
-		s.sh(olderRecovery)
-		s.resumeWithNewIdentities()
-	})
+	s := newStoreWithoutRecords(t)
+	s.sh("find /var/lib/paxoskv -type f ! -name '*.lock' | xargs cksum > before")
+	s.do(commands(t, "## All state records are lost")[0])
+	s.sh("cut -d' ' -f3 before | xargs cksum | diff before -") // no file is gone or changed
+	s.resumeWithNewIdentities()
 }
 
 // newStoreWithoutRecords returns a stopped store whose keys early and late are only in lost-*.

@@ -1,7 +1,9 @@
 package peers
 
 import (
-	"strconv"
+	"fmt"
+	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -18,34 +20,20 @@ func AddInsecure(c *cobra.Command, insecure *bool) {
 		"run without --key, although any host on the network can then read and change the data")
 }
 
-// AddNoBootstrap adds --no-bootstrap and its older name, --no-found. Either one forbids the
-// bootstrap, so a "false" that a chart or an environment file gives one cannot undo the other.
+// AddNoBootstrap adds --no-bootstrap.
 func AddNoBootstrap(c *cobra.Command, forbidden *bool) {
-	current := &eitherFlag{either: forbidden}
-	older := &eitherFlag{either: forbidden, other: current}
-	current.other = older
-
-	flag := c.Flags().VarPF(current, "no-bootstrap", "", "with --peers, never begin a new "+
+	c.Flags().BoolVar(forbidden, "no-bootstrap", false, "with --peers, never begin a new "+
 		`cluster, even with --bootstrap or "admin bootstrap"`)
-	flag.NoOptDefVal = "true"
-	flag = c.Flags().VarPF(older, "no-found", "", "older name of --no-bootstrap")
-	flag.NoOptDefVal = "true"
-	flag.Hidden = true
+	c.PreRunE = refuseNoFound
 }
 
-// eitherFlag is one of two boolean flags that set a variable if either is true.
-type eitherFlag struct {
-	value  bool
-	other  *eitherFlag
-	either *bool
-}
-
-func (f *eitherFlag) String() string   { return strconv.FormatBool(f.value) }
-func (f *eitherFlag) Type() string     { return "bool" }
-func (f *eitherFlag) IsBoolFlag() bool { return true }
-
-func (f *eitherFlag) Set(text string) (err error) {
-	f.value, err = strconv.ParseBool(text)
-	*f.either = f.value || f.other.value
-	return err
+// refuseNoFound refuses the variable that has forbidden a bootstrap up to release 0.10.0. Like any
+// unknown variable it would only cause a warning, and its owner would rely on it in vain.
+func refuseNoFound(c *cobra.Command, _ []string) error {
+	prefix := strings.ToUpper(c.Root().Name())
+	if os.Getenv(prefix+"_NO_FOUND") != "" {
+		return fmt.Errorf("environment variable %s_NO_FOUND is no longer read: rename it to "+
+			"%[1]s_NO_BOOTSTRAP", prefix)
+	}
+	return nil
 }

@@ -9,22 +9,18 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func TestEitherNameForbidsBootstrap(t *testing.T) {
-	for args, want := range map[string]bool{
-		"":                                    false,
-		"--no-bootstrap":                      true,
-		"--no-found":                          true,
-		"--no-bootstrap --no-found=false":     true,
-		"--no-found --no-bootstrap=false":     true,
-		"--no-found=false --no-bootstrap":     true,
-		"--no-found --no-found=false":         false,
-		"--no-bootstrap --no-bootstrap=false": false,
-	} {
-		var got bool
-		c := &cobra.Command{}
-		AddNoBootstrap(c, &got)
-		if err := c.ParseFlags(strings.Fields(args)); err != nil || got != want {
-			t.Errorf("%q: forbidden is %v (%v), want %v", args, got, err, want)
+func TestNoFoundVariableIsRefused(t *testing.T) {
+	for value, refused := range map[string]bool{"": false, "true": true, "false": true} {
+		t.Setenv("PAXOSKV_NO_FOUND", value)
+		ran := false
+		c := &cobra.Command{Use: "paxoskv", SilenceErrors: true, SilenceUsage: true,
+			Run: func(*cobra.Command, []string) { ran = true }}
+		AddNoBootstrap(c, new(bool))
+		c.SetArgs([]string{"--no-bootstrap"})
+		err := c.Execute()
+		advises := err != nil && strings.Contains(err.Error(), "PAXOSKV_NO_BOOTSTRAP")
+		if ran == refused || advises != refused {
+			t.Errorf("%q: the command has run: %v, with the error %v", value, ran, err)
 		}
 	}
 }

@@ -26,7 +26,7 @@ func execute(t *testing.T, variables map[string]string, args string) string {
 		y.Flags().String(name, "", "")
 	}
 	y.Flags().Int("port", 0, "")
-	y.Flags().Bool("no-found", false, "")
+	y.Flags().Bool("no-sync", false, "")
 	y.Flags().StringArray("set", nil, "")
 	y.MarkFlagsMutuallyExclusive("peers", "config")
 	other := &cobra.Command{Use: "other", Run: y.Run}
@@ -49,7 +49,7 @@ func TestFlagsFromTheEnvironment(t *testing.T) {
 		variables  vars
 		args, want string
 	}{
-		{"read", vars{"X_STATE_DIR": "/a b", "X_NO_FOUND": "true"}, "", "no-found=true state-dir=/a b"},
+		{"read", vars{"X_STATE_DIR": "/a b", "X_NO_SYNC": "true"}, "", "no-sync=true state-dir=/a b"},
 		{"the command line wins", vars{"X_PORT": "1"}, "--port 2", "port=2"},
 		{"also over the other of two", vars{"X_PEERS": "a"}, "--config b", "config=b"},
 		{"peers win over a file", vars{"X_PEERS": "a", "X_CONFIG": "b"}, "", "peers=a"},
