@@ -260,7 +260,7 @@ func (p *Proposer) isIdle(now Time) bool {
 		if p.group.Current[k] == 0 || !p.heartbeats.Answers(now, k) {
 			continue // a voter that returns wakes the leader
 		}
-		if !p.election.Idle.Able.Has(id) || !p.Voting(now, id) {
+		if !p.Voting(now, id) {
 			return false
 		}
 		answering++

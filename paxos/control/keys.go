@@ -94,24 +94,10 @@ func (s *Status) lagsInEncryption(p *PeerStatus) bool {
 	return s.Encrypted && p.Heard && !p.Encrypted && p.HeardS < recentS
 }
 
-// EncryptedTooEarly returns a warning for each peer that seems unable to decrypt the frames of this
-// process. Every release that acknowledges frames can decrypt them.
-func (s *Status) EncryptedTooEarly() []string {
-	var t warnings
-	for _, p := range s.Peers {
-		if s.lagsInEncryption(&p) && !p.Acks {
-			t.add("node %d seems to run release 0.2.0 or earlier, which drops the encrypted frames "+
-				"of this process: upgrade it, or until then take \"encrypt\" out of the key file "+
-				"(and reload) and the cluster file (and restart)", p.Node)
-		}
-	}
-	return t
-}
-
-// encryptionWarnings names the peers that could encrypt but do not, while this process does.
+// encryptionWarnings names the peers that do not encrypt, while this process does.
 func encryptionWarnings(s *Status) (t warnings) {
 	for _, p := range s.Peers {
-		if s.lagsInEncryption(&p) && p.Acks {
+		if s.lagsInEncryption(&p) {
 			t.add("node %d does not encrypt, so its values can be read on the network: add the line "+
 				"\"encrypt\" to its key file and run `wirepaxos key reload`", p.Node)
 		}

@@ -50,15 +50,14 @@ func TestUnusedClientsHoldNoKeyBack(t *testing.T) {
 	}
 }
 
-// A process that encrypts names the peers that do not, and tells an old release from a new one.
+// A process that encrypts names the peers that do not.
 func TestEncryptionTrouble(t *testing.T) {
 	for _, c := range []struct {
 		encrypts bool
 		peer     PeerStatus
 		says     string
 	}{
-		{true, PeerStatus{Heard: true}, "release 0.2.0"},
-		{true, PeerStatus{Heard: true, Acks: true}, "does not encrypt"},
+		{true, PeerStatus{Heard: true}, "does not encrypt"},
 		{true, PeerStatus{Heard: true, Encrypted: true}, ""},
 		{true, PeerStatus{Heard: true, HeardS: recentS}, ""},
 		{true, PeerStatus{}, ""},

@@ -7,8 +7,7 @@ import (
 	"wirepaxos/paxos/internal/core/outbox"
 )
 
-// PeerStatus is the link to a process on another host. A process of release 0.2.0 acknowledges
-// nothing, so its round trip, window and losses are 0.
+// PeerStatus is the link to a process on another host.
 type PeerStatus struct {
 	Node   paxos.NodeID `json:"node"`    // lowest id of the process
 	Heard  bool         `json:"heard"`   // ever, since this process started

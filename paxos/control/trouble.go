@@ -18,7 +18,7 @@ func Trouble(f *cluster.File, keyFile string, s *Status) []string {
 	return slices.Concat(portWarnings(s.Ports), dropWarnings(&s.Border),
 		senderWarnings(f, s), peerWarnings(s), groupWarnings(f, s.Proposers),
 		copiesWarnings(f, s.Proposers), loopWarnings(&s.Loop, s.Core), authWarnings(s, keyFile),
-		s.EncryptedTooEarly(), encryptionWarnings(s), roleWarnings(s))
+		encryptionWarnings(s), roleWarnings(s))
 }
 
 // warnings is a list of health warnings.

@@ -7,7 +7,6 @@ import (
 
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/seal"
 )
 
@@ -66,19 +65,15 @@ func (p *Process) ReloadKeys() error {
 	if err != nil {
 		return fmt.Errorf("the old keys stay: %w", err)
 	}
-	var s control.Status
-	var encrypted bool
+	var encrypted, encrypts bool
 	p.Inspect(func() {
 		encrypted = p.node.net.Encrypts()
 		p.node.SetKeys(keys)
-		p.node.net.ReadStatus(&s, nil, p.node.now)
+		encrypts = p.node.net.Encrypts()
 	})
-	if encrypted && !s.Encrypted {
+	if encrypted && !encrypts {
 		p.spec.warn(`frames are no longer encrypted: if they should be, give %s the lines `+
 			`"send KEY" and "encrypt", and reload it`, p.spec.KeyFile)
-	}
-	for _, text := range s.EncryptedTooEarly() {
-		p.spec.warn("%s", text)
 	}
 	return nil
 }

@@ -32,19 +32,16 @@ const (
 type origin uint8
 
 const (
-	fromLocal     origin = iota // Submit or a Job of this replica
-	fromRemote                  // a Client, through this replica
-	fromUnlimited               // a Client of 0.7.0, likewise: it cannot be declined
-	fromPeer                    // another replica
+	fromLocal  origin = iota // Submit or a Job of this replica
+	fromRemote               // a Client, through this replica
+	fromPeer                 // another replica
 	origins
 )
 
 // tally counts commands by origin.
 type tally [origins]int64
 
-func (t *tally) sum() int64 {
-	return t[fromLocal] + t[fromRemote] + t[fromUnlimited] + t[fromPeer]
-}
+func (t *tally) sum() int64 { return t[fromLocal] + t[fromRemote] + t[fromPeer] }
 
 // stretch is the commands in a part of the applier's ring.
 type stretch struct {
@@ -143,8 +140,7 @@ func (b *backlog) Limits(data []byte) bool { return completesCommand(data) }
 // the others find no room before their turn. A command that would be late in that longer backlog
 // does not use the turn, which stays for the caller's next one.
 func (b *backlog) Admit(turn call.Turn) bool {
-	// Clients that cannot be declined have no limit, and the others get as much of the backlog.
-	n := b.admitted[fromRemote] + b.queued[fromRemote] - b.queued[fromUnlimited]
+	n := b.admitted[fromRemote] + b.queued[fromRemote]
 	ahead := turn.Position - 1
 	isDue := turn.Position > 0 && b.fits(n+ahead-1, backlogNs+turn.Pause) &&
 		!b.isLate(0, turn.TimeLeft)

@@ -257,21 +257,3 @@ func TestLineGoesFirst(t *testing.T) {
 		}
 	}
 }
-
-// A client of 0.7.0 cannot be declined. Other clients get as much of the backlog as it has.
-func TestCallsThatBypassTheLimitLeaveRoom(t *testing.T) {
-	l := newLoaded(t, time.Second)
-	l.round(1, 0)
-	callee := l.core.reads.callee
-	l.q.push(callee.copyOf(callsOf(1, "abcd")))
-	l.step()
-	l.sent[0].Level.Library = wire.LevelCalls
-	l.deliverAll()
-	b := callee.backlog()
-	for range outstanding {
-		b.Admit(call.Turn{})
-	}
-	if got := b.admitted[fromRemote]; got != 4+minBacklog {
-		t.Errorf("%d commands are admitted beside %v", got, b.queued)
-	}
-}

@@ -156,9 +156,6 @@ func (c *core) deliverCalls(slot int, d *paxos.Delivery) {
 	if slot != notOurs {
 		r := c.queue.requests[slot].Swap(nil)
 		from = fromRemote
-		if r.commands == 0 { // any commands have bypassed the gate
-			from = fromUnlimited
-		}
 		r.finish(nil, nil)
 	}
 	if !call.Valid(d.Data) || d.Level.Library < call.HeadOf(d.Data).Level() {

@@ -67,8 +67,7 @@ func (c *Client) Submit(ctx context.Context, command []byte) ([]byte, error) {
 // every command that completed before this call. Query retries until ctx ends, and each error is
 // ErrNotApplied. It is errors.ErrUnsupported too if no replica that answers has a QueryMachine.
 //
-// A query has at most MaxQuery bytes. Replicas of 0.5.0 take only those that fit a packet: 1,089
-// bytes, unless the cluster's max_value or MTU is lower.
+// A query has at most MaxQuery bytes.
 func (c *Client) Query(ctx context.Context, query []byte) ([]byte, error) {
 	return c.await(c.prepare(ctx, call.Query, query, nil))
 }

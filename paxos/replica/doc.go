@@ -81,7 +81,7 @@
 //
 // Remote clients that wait take turns, however many callers each has, and those whose turn is near
 // raise the backlog by about 80 ms, if their deadlines allow. So a Client with many callers waits
-// longer than one with few. Clients of release 0.7.0 and earlier are not limited.
+// longer than one with few.
 //
 // The limit follows the mean of the latest commands. A sudden burst of far slower ones is admitted
 // once. The commit after a batch (Command.More) does not count.

@@ -24,8 +24,6 @@ var (
 		"the result does not fit the 64 MiB that a replica has for results")
 	errNoQueries = fmt.Errorf("no replica that answers takes queries: upgrade them to a "+
 		"program with a QueryMachine%.0w", errors.ErrUnsupported)
-	errNoLongQueries = fmt.Errorf("no replica that answers takes a query longer than a packet: "+
-		"upgrade them to a release after 0.5.0, with a QueryMachine%.0w", errors.ErrUnsupported)
 	errPanicked = errors.New("the state machine's Query has panicked: see the replicas' logs")
 )
 
@@ -156,8 +154,6 @@ func (p *pending) failure(c *Client, k *call.Call, outcome error) error {
 	switch {
 	case k.Status == call.Failed:
 		e.Cause = errPanicked
-	case k.Status == call.Unsupported && len(k.Data) > c.caller.Largest():
-		e.Cause = errNoLongQueries
 	case k.Status == call.Unsupported:
 		e.Cause = errNoQueries
 	case k.Status == call.Lost && k.Kind != call.Command:

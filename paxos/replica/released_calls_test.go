@@ -37,56 +37,27 @@ func serveEcho(t *testing.T, programs ...string) (peers, key string) {
 	return peers, key
 }
 
-// Clients and replicas of 0.5.0 have no parts and no receipts. They work with ours, also in a mixed
-// cluster.
-func TestLongCallsAcrossReleases(t *testing.T) {
-	tier.Long(t)
-	old := releasetest.BuildAgainst(t, "0.5.0", "testdata/echo")
-	ours := buildEcho(t)
-	for name, c := range map[string]struct {
-		programs []string
-		long     string // the outcome of our client's long query
-	}{
-		"old":   {[]string{old, old, old}, errNoLongQueries.Error()},
-		"ours":  {[]string{ours, ours, ours}, "<nil>"},
-		"mixed": {[]string{old, ours, old}, ""}, // it depends on whether ours answers in time
-	} {
-		t.Run(name, func(t *testing.T) {
-			peers, key := serveEcho(t, c.programs...)
-			ctx := within(t, 5*time.Minute)
-			for client, want := range map[string]string{old: "at most 1089", ours: c.long} {
-				out, err := exec.CommandContext(ctx, client, peers, key).CombinedOutput()
-				if err != nil || !strings.Contains(string(out), want) {
-					t.Errorf("the client (ours: %v) says %s: %v", client == ours, out, err)
-				}
-			}
-		})
-	}
-}
-
-// Remote clients of an earlier release keep their place at our busy replicas, and ours at theirs.
-// Clients of 0.7.0 cannot be declined, and its replicas decline nobody.
+// Remote clients of the last release keep their place at our busy replicas, and ours at theirs.
 func TestLongLoadAcrossReleases(t *testing.T) {
 	tier.Long(t)
 	const limit = 20 // of 400; a lost frame makes its command wait too
 	ours := buildEcho(t)
-	for _, version := range []string{"0.7.0", releasetest.Last()} {
-		old := releasetest.BuildAgainst(t, version, "testdata/echo")
-		for name, c := range map[string]struct{ client, replica string }{
-			"client of " + version:   {old, ours},
-			"replicas of " + version: {ours, old},
-		} {
-			t.Run(name, func(t *testing.T) {
-				t.Parallel()
-				peers, key := serveEcho(t, c.replica, c.replica, c.replica)
-				client := exec.CommandContext(within(t, 5*time.Minute), c.client, peers, key, "load")
-				passed, err := strconv.Atoi(strings.TrimSpace(string(buildtest.Run(t, client))))
-				must(t, err)
-				t.Logf("%d commands were passed over", passed)
-				if passed > limit {
-					t.Errorf("want at most %d", limit)
-				}
-			})
-		}
+	version := releasetest.Last()
+	old := releasetest.BuildAgainst(t, version, "testdata/echo")
+	for name, c := range map[string]struct{ client, replica string }{
+		"client of " + version:   {old, ours},
+		"replicas of " + version: {ours, old},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			peers, key := serveEcho(t, c.replica, c.replica, c.replica)
+			client := exec.CommandContext(within(t, 5*time.Minute), c.client, peers, key, "load")
+			passed, err := strconv.Atoi(strings.TrimSpace(string(buildtest.Run(t, client))))
+			must(t, err)
+			t.Logf("%d commands were passed over", passed)
+			if passed > limit {
+				t.Errorf("want at most %d", limit)
+			}
+		})
 	}
 }

@@ -81,7 +81,6 @@ func newKeyReload() *cobra.Command {
 		for _, s := range sockets {
 			err = errors.Join(err, control.Ask(s, "reload", new(any)))
 		}
-		warnOfOldPeers(sockets)
 		return err
 	})
 	return c
@@ -98,16 +97,4 @@ func newKeyStatus() *cobra.Command {
 		return nil
 	})
 	return c
-}
-
-// warnOfOldPeers warns of nodes that cannot decrypt the frames of these processes.
-func warnOfOldPeers(sockets []string) {
-	for _, a := range control.AskProcesses(sockets, 0) {
-		if a.Status == nil {
-			continue
-		}
-		for _, text := range a.Status.EncryptedTooEarly() {
-			warn("%s: %s", a.Socket, text)
-		}
-	}
 }

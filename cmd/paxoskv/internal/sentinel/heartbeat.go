@@ -70,10 +70,6 @@ func (s *Sentinel) readHeartbeats(node uint16) health {
 	if strings.HasPrefix(last, "-ERR max number of clients") { // it runs, and serves those it has
 		return up
 	}
-	isOlder := strings.HasPrefix(last, "-") // an older version without heartbeats
-	if isOlder && strings.HasPrefix(s.ask(address, "CKQUORUM "+s.Name, nil), "+OK") {
-		return up
-	}
 	return down
 }
 

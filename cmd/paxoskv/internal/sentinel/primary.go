@@ -125,7 +125,7 @@ func (s *Sentinel) settle() {
 }
 
 // ChoosePrimary recomputes the advertised master. With a quorum it is the agreed one, or this
-// replica while older versions prevent agreement. Without a quorum the local log may be stale, so
+// replica while the level prevents agreement. Without a quorum the local log may be stale, so
 // heartbeats decide.
 func (s *Sentinel) ChoosePrimary() {
 	p := &s.primary

@@ -104,32 +104,17 @@ func TestSwitch(t *testing.T) {
 	}
 }
 
-// Until the cluster can agree, a replica names itself, or one that has a quorum. It finds that out
-// from an older replica too.
+// Until the cluster can agree, a replica names itself, or one that has a quorum.
 func TestBelowLevel(t *testing.T) {
-	older, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer older.Close()
-	go func() {
-		for _, reply := range []string{"-NOAUTH Authentication required.", "+OK 2 usable"} {
-			if c, err := older.Accept(); err == nil {
-				bufio.NewScanner(c).Scan()
-				fmt.Fprint(c, reply+"\r\n")
-				c.Close()
-			}
-		}
-	}()
 	s := idle(t)
-	s.Hear("3 " + older.Addr().String())
+	s.Hear("3 c:1")
 	s.settle()
 	s.setHealth(2, down)
-	s.setHealth(3, s.readHeartbeats(3))
+	s.setHealth(3, up)
 	s.expect(View.DescribePrimary, false, "a:1 master")
 	s.lost = io.EOF
 	s.ChoosePrimary()
-	s.expect(View.DescribePrimary, false, older.Addr().String()+" master")
+	s.expect(View.DescribePrimary, false, "c:1 master")
 }
 
 // A replica claims only for a reason, so an idle cluster writes nothing.

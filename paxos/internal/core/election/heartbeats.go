@@ -86,7 +86,6 @@ func (hb *Heartbeats) TakeTurn(now wire.Time, id wire.NodeID) bool {
 
 // Ack records acceptor k's answer to a heartbeat. stalled says that this loop was descheduled.
 func (hb *Heartbeats) Ack(now wire.Time, k int, m *wire.Message, stalled bool) {
-	hb.election.Idle.Able = wire.With(hb.election.Idle.Able, m.From, m.Flags&wire.FlagIdle != 0)
 	if m.FromSeat == hb.group.Current[k] && m.Sent > hb.Acked[k] {
 		hb.Acked[k] = m.Sent
 		if !stalled { // else the answer waited in this node's receive queue

@@ -26,9 +26,8 @@ type Idle struct {
 	Until wire.Time // the end of the last pause; in the future while that lasts
 
 	// Only on the leader.
-	Able      wire.NodeSet // acceptors whose last heartbeat reply had FlagIdle
-	announced wire.Time    // when it first announced the next pause; 0: it has not
-	Agreed    wire.Time    // announcement time of the last pause, which a quorum acknowledged
+	announced wire.Time // when it first announced the next pause; 0: it has not
+	Agreed    wire.Time // announcement time of the last pause, which a quorum acknowledged
 }
 
 // end ends the pause.

@@ -51,7 +51,7 @@ const (
 	KindWord   // any role → acceptor: its acknowledged WAL position
 
 	// between processes: no role sends or handles these
-	KindPath  // path MTU probe, or its answer
+	KindPath  // a challenge of an address, or its answer
 	KindPiece // path-MTU fragment of a message
 
 	// replicas check each other
@@ -251,7 +251,7 @@ func (s Status) String() string {
 
 // The flags for an idle leader's heartbeat pauses. PROTOCOL.md, "An idle cluster".
 const (
-	FlagIdle = FlagAway // Heartbeat: a pause may follow. Heard: this acceptor supports pauses
+	FlagIdle = FlagAway // Heartbeat: a pause may follow. Heard: always set, for release 0.10.0
 	FlagWake = FlagGap  // Heard: end the pause. Probed: the acceptor is waking the leader
 )
 

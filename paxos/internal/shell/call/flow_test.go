@@ -349,22 +349,9 @@ func TestRunningUploadIsKept(t *testing.T) {
 	r.checkEmpty(t)
 }
 
-func TestReplicasWithoutParts(t *testing.T) {
-	r := newRig(t, 1).withoutParts()
-	c := r.callers[0]
-	long := echo(c, Query, 5000)
-	r.checkQueries(t, r.ask(c, Query, 200))
-	if r.check(t, r.start(c, "long")); long.Status != Unsupported {
-		t.Errorf("a long query has status %d", long.Status)
-	}
-	r.replicas[2].lacks = 0
-	r.run(probeNs/stepNs + 10)
-	r.checkEchoes(t, echo(c, Query, 5000))
-}
-
 // Two copies of a command are applied before the loop sends the first burst.
 func TestRepeatedBurstIsNoLoss(t *testing.T) {
-	r := newRig(t, 1).withoutParts()
+	r := newRig(t, 1)
 	k, f := r.start(r.callers[0], "long"), r.replicas[1]
 	r.run(2)
 	f.pass(Answer{Caller: r.callers[0].id, Status: stored})

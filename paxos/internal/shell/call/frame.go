@@ -93,14 +93,14 @@ const (
 	LowLevel                   // the cluster's feature level is too low for calls
 	Queries                    // its state machine has queries
 	Lists                      // it has a roster, and answers typeMembers
-	Parts                      // it answers typeParts, and sends receipts
+	Parts                      // always set: callers of release 0.10.0 look for it
 	Stalled                    // it hears no quorum, lags, or can run no query now
 )
 
-// The flags of a caller's frame. With takesParts, State.Limit is its credit. State.Delivered is the
+// The flags of a caller's frame. State.Limit is its credit. State.Delivered is the
 // time that its commands have left, or 0.
 const (
-	takesParts   Flags = 1 << iota // it knows the statuses from Failed on
+	takesParts   Flags = 1 << iota // always set: replicas of release 0.10.0 look for it
 	wantsReceipt                   // the frame repeats a query, or has commands
 	congested                      // it asks even for results that fit a frame: see minStored
 	wantsLevel                     // it asks for State.Level

@@ -122,7 +122,7 @@ func (l *lane) sendCalls() {
 		if l.kind != Command {
 			peer = c.readerOf(call)
 		}
-		if peer < 0 && (c.submitPeer < 0 || c.expectsReader(c.needs(call))) {
+		if peer < 0 && (c.submitPeer < 0 || c.expectsReader()) {
 			break
 		}
 		if peer < 0 {
@@ -370,7 +370,7 @@ func (l *lane) removeInFlight(sequence uint64) {
 }
 
 // checkTimeouts backs off if calls have timed out. It avoids a follower that answers commands at
-// once, and any replica the second time. A reader that sends receipts is judged by those instead.
+// once, and any replica the second time. A reader is judged by its receipts instead.
 func (l *lane) checkTimeouts() {
 	c := l.c
 	l.checkPause()
@@ -386,12 +386,8 @@ func (l *lane) checkTimeouts() {
 	l.window = max(l.window/2, minWindow)
 	c.probeAt = 0
 	hasOwnReplyPeer := c.replyPeer != c.submitPeer
-	switch {
-	case l.kind == Command && c.replyPeer >= 0 && (hasOwnReplyPeer || l.timeouts > 1):
+	if l.kind == Command && c.replyPeer >= 0 && (hasOwnReplyPeer || l.timeouts > 1) {
 		c.suspect(c.replyPeer)
-	case l.kind != Command && c.reader >= 0 && c.peers[c.reader].Flags&Parts == 0 &&
-		l.timeouts > 1:
-		c.suspect(c.reader)
 	}
 }
 

@@ -95,7 +95,7 @@ func (l *lane) updateCredit() {
 	c := l.c
 	p := &c.peers[c.replyPeer]
 	credit := c.credit(c.replyPeer)
-	if c.replyPeer == c.submitPeer || p.Flags&Parts == 0 {
+	if c.replyPeer == c.submitPeer {
 		return
 	}
 	hasHalved := 2*credit < p.credit

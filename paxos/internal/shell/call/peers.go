@@ -290,9 +290,7 @@ func (c *Caller) heard(p *peer, h *header, probed bool) {
 	if !c.needsNewKey(p) {
 		p.hello = 0
 	}
-	// Without the flag Parts, a replica does not say whether it is stalled.
-	if p.failedAt != 0 && c.now >= p.avoid &&
-		(p.Delivered > p.stoodAt || p.Flags&(Parts|Stalled) == Parts) {
+	if p.failedAt != 0 && c.now >= p.avoid && (p.Delivered > p.stoodAt || p.Flags&Stalled == 0) {
 		p.failedAt, changed = 0, true
 	}
 	if changed {
@@ -325,7 +323,7 @@ func (c *Caller) choose() {
 	}
 	c.submitPeer = best
 	c.replyPeer = best
-	defer func() { c.reader = c.bestReader(Queries) }()
+	defer func() { c.reader = c.bestReader() }()
 	if best < 0 || c.peers[best].Flags&Leads == 0 || c.peers[best].rtt > nearNs {
 		return
 	}

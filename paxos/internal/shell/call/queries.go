@@ -17,19 +17,11 @@ const (
 	maxSilentTimeouts = 3
 )
 
-// needs returns the flags of a replica that can take a query.
-func (c *Caller) needs(call *Call) Flags {
-	if len(call.Data) > c.Largest() {
-		return Queries | Parts
-	}
-	return Queries
-}
-
-// expectsReader reports whether a peer may soon take a query: it has the flags and does not serve
+// expectsReader reports whether a peer may soon take a query: it has queries and does not serve
 // yet, or its first answer is on the way.
-func (c *Caller) expectsReader(needs Flags) bool {
+func (c *Caller) expectsReader() bool {
 	return slices.ContainsFunc(c.peers[:], func(p peer) bool {
-		return p.listed && !p.silent && !p.spare && (!p.ready || p.Flags&needs == needs)
+		return p.listed && !p.silent && !p.spare && (!p.ready || p.Flags&Queries != 0)
 	})
 }
 
@@ -43,16 +35,13 @@ func (c *Caller) readerOf(call *Call) int {
 	}
 	call.Result = nil
 	p := &c.peers[call.peer]
-	if call.pinned && p.aead != nil && p.Flags&(Queries|Parts) == Queries|Parts {
+	if call.pinned && p.aead != nil && p.Flags&Queries != 0 {
 		if call.timeouts < maxSilentTimeouts {
 			return call.peer
 		}
 		c.suspect(call.peer)
 	}
 	to := c.reader
-	if needs := c.needs(call); needs != Queries {
-		to = c.bestReader(needs)
-	}
 	call.pinned = to >= 0
 	call.held = false
 	call.timeouts = 0
@@ -76,7 +65,7 @@ func (l *lane) takeReceipt(call *Call, a *Answer, peer int) {
 	if call.held {
 		return
 	}
-	if to := c.bestReader(c.needs(call)); to >= 0 && to != peer && c.peers[to].Flags&Stalled == 0 {
+	if to := c.bestReader(); to >= 0 && to != peer && c.peers[to].Flags&Stalled == 0 {
 		c.suspect(peer)
 		call.pinned, l.backoff = false, 0
 		l.restart(a.Sequence)

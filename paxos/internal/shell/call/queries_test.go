@@ -85,21 +85,26 @@ func TestResultIsFromOneRun(t *testing.T) {
 	r.check(t, commands...)
 }
 
-// The first replica's fragments arrive after the first one of another replica.
+// The first replica's fragments or parts arrive after the first one of another replica. A short
+// result comes in fragments only if the frames are shorter.
 func TestLateFragmentsOfAnotherReplica(t *testing.T) {
-	lateFragments(t, newRig(t, 1))
-	lateFragments(t, newRig(t, 1).withoutParts())
+	lateFragments(t, FrameSize, 30)
+	lateFragments(t, 400, 1)
 }
 
-func lateFragments(t *testing.T, r *rig) {
-	k := r.ask(r.callers[0], Query, 30)
+func lateFragments(t *testing.T, frameSize, resultKiB int) {
+	r := newRig(t, 1)
+	for _, f := range r.replicas {
+		f.out = make([]byte, 0, frameSize)
+	}
+	k := r.ask(r.callers[0], Query, resultKiB)
 	r.run(2)
 	late := r.flying
 	r.flying, r.replicas[1].down = nil, true
 	for len(r.ran) < 2 {
 		r.run(1)
 	}
-	after := 1 + slices.IndexFunc(r.flying, func(p packet) bool { return len(p.data) == FrameSize })
+	after := 1 + slices.IndexFunc(r.flying, func(p packet) bool { return len(p.data) == frameSize })
 	r.flying = slices.Insert(r.flying, after, late...)
 	r.checkQueries(t, k)
 }
@@ -137,7 +142,7 @@ func TestStaleQueryIsNotOlderThanAnAnswer(t *testing.T) {
 	}
 }
 
-// Replicas of an earlier release, or without a QueryMachine, get no query.
+// Replicas without a QueryMachine get no query.
 func TestReplicasWithoutQueries(t *testing.T) {
 	r := newRig(t, 0)
 	r.replicas[0].lacks, r.replicas[1].lacks = Queries, Queries
@@ -193,25 +198,23 @@ func TestSlowQueryRunsOnce(t *testing.T) {
 
 // Only the first call waits for a replica that is cut off. The caller returns once it is well.
 func TestCallsLeaveAStalledReplica(t *testing.T) {
-	for i, r := range []*rig{newRig(t, 1), newRig(t, 1).withoutParts()} {
-		c, f := r.callers[0], r.replicas[1]
-		f.cut = true
-		for n := range 6 {
-			began, limit := r.now, c.cfg.Retry
-			if n == 0 {
-				limit *= 4
-			}
-			if r.checkQueries(t, r.ask(c, Query, 0)); r.now-began >= limit || c.replyPeer == 1 {
-				t.Errorf("rig %d: query %d took %d ns, and %d answers", i, n, r.now-began,
-					c.replyPeer)
-			}
-			r.run(2 * probeNs / stepNs)
+	r := newRig(t, 1)
+	c, f := r.callers[0], r.replicas[1]
+	f.cut = true
+	for n := range 6 {
+		began, limit := r.now, c.cfg.Retry
+		if n == 0 {
+			limit *= 4
 		}
-		f.cut = false
-		r.check(t, r.start(c, "a"))
-		if r.run(2 * probeNs / stepNs); c.reader != 1 {
-			t.Errorf("rig %d: the reader is %d", i, c.reader)
+		if r.checkQueries(t, r.ask(c, Query, 0)); r.now-began >= limit || c.replyPeer == 1 {
+			t.Errorf("query %d took %d ns, and %d answers", n, r.now-began, c.replyPeer)
 		}
+		r.run(2 * probeNs / stepNs)
+	}
+	f.cut = false
+	r.check(t, r.start(c, "a"))
+	if r.run(2 * probeNs / stepNs); c.reader != 1 {
+		t.Errorf("the reader is %d", c.reader)
 	}
 }
 

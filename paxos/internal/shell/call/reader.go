@@ -69,25 +69,25 @@ func (c *Caller) timeQuery(call *Call) {
 		c.slowUntil = c.now + spreadNs
 	}
 	if c.spreads() {
-		c.reader = c.bestReader(Queries)
+		c.reader = c.bestReader()
 	}
 }
 
 // spreads reports whether the caller's queries count as slow.
 func (c *Caller) spreads() bool { return c.now < c.slowUntil }
 
-// bestReader returns the nearest replica with some flags, or -1. Among near ones it prefers the one
+// bestReader returns the nearest replica with queries, or -1. Among near ones it prefers the one
 // that answers commands, since the leader never delays its values. But it chooses anew for slow
 // queries, and for those that were slow at that replica.
-func (c *Caller) bestReader(needs Flags) int {
-	nearest := c.lowestRanked(needs, func(i int) paxos.Time {
+func (c *Caller) bestReader() int {
+	nearest := c.lowestRanked(func(i int) paxos.Time {
 		if i == c.replyPeer && c.peers[i].rtt <= nearNs {
 			return 0
 		}
 		return min(c.peers[i].rtt, probeNs)
 	})
 	if nearest >= 0 && (c.spreads() || c.queryTime(nearest) > slowQueryNs) {
-		return c.slowReader(needs, c.peers[nearest].rtt+nearNs)
+		return c.slowReader(c.peers[nearest].rtt + nearNs)
 	}
 	return nearest
 }
@@ -95,9 +95,9 @@ func (c *Caller) bestReader(needs Flags) int {
 // slowReader returns the replica for slow queries. Callers spread those over the followers within a
 // round trip, except for followers that take twice as long as another. The leader stays free for
 // commands: it answers far callers, and those that have waited too long for a follower.
-func (c *Caller) slowReader(needs Flags, maxRTT paxos.Time) int {
+func (c *Caller) slowReader(maxRTT paxos.Time) int {
 	rankFollowers := func(rank func(peer int) paxos.Time) int {
-		return c.lowestRanked(needs, func(i int) paxos.Time {
+		return c.lowestRanked(func(i int) paxos.Time {
 			switch p := &c.peers[i]; {
 			case p.rtt > maxRTT:
 				return probeNs
@@ -117,13 +117,13 @@ func (c *Caller) slowReader(needs Flags, maxRTT paxos.Time) int {
 	})
 }
 
-// lowestRanked returns the serving replica with some flags that has the lowest rank, or -1. A rank
+// lowestRanked returns the serving replica with queries that has the lowest rank, or -1. A rank
 // is at most probeNs, so a replica with a penalty comes last.
-func (c *Caller) lowestRanked(needs Flags, rank func(peer int) paxos.Time) int {
+func (c *Caller) lowestRanked(rank func(peer int) paxos.Time) int {
 	best, lowest := -1, paxos.Time(0)
 	for i := range c.peers {
 		p := &c.peers[i]
-		if !p.serves() || p.Flags&needs != needs {
+		if !p.serves() || p.Flags&Queries == 0 {
 			continue
 		}
 		r := cmp.Or(p.penalty(), rank(i))

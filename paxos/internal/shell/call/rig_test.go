@@ -99,22 +99,8 @@ func (r *rig) restart(i int) {
 	f.runner = &Runner{Store: f.store, Query: f.execute, Answer: f.pass}
 }
 
-// pass gives an answer to the server. A replica without Parts takes no notice of a caller's flags.
-func (f *fakeReplica) pass(a Answer) {
-	if c := f.byCaller[a.Caller]; c != nil && f.lacks&Parts != 0 {
-		c.flags = 0
-	}
-	f.Answer(a.Append(nil))
-}
-
-// withoutParts makes the replicas send long results in bursts, and no receipts.
-func (r *rig) withoutParts() *rig {
-	for _, f := range r.replicas {
-		f.lacks |= Parts | Stalled
-	}
-	r.run(probeNs / stepNs)
-	return r
-}
+// pass gives an answer to the server.
+func (f *fakeReplica) pass(a Answer) { f.Answer(a.Append(nil)) }
 
 func (r *rig) addCaller(t testing.TB, keys seal.Keys) *Caller {
 	at := addressOf(len(r.callers))

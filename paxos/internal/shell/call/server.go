@@ -60,7 +60,7 @@ type Server struct {
 	feeds feeds
 
 	line  waitingLine
-	gated *served // the sender of the last value of Receive; nil: it cannot be declined
+	gated *served // the sender of the last value of Receive
 
 	store   *Store
 	runs    uint32 // the last item.run; it begins at random
@@ -171,10 +171,7 @@ func (s *Server) Receive(now paxos.Time, frame []byte, from dataplane.Addr) (val
 	if !s.admit(c, value, Kind(kind)) {
 		return nil, 0, paxos.DropNone
 	}
-	s.gated = nil
-	if c.flags&wantsReceipt != 0 {
-		s.gated = c
-	}
+	s.gated = c
 	return value, Kind(kind), paxos.DropNone
 }
 
@@ -202,7 +199,7 @@ func (s *Server) stateFor(caller Flags) State {
 func (s *Server) admit(c *served, value []byte, kind Kind) bool {
 	flags := s.state().Flags
 	takes := len(value) > 0 && flags&Serves != 0 && (kind == Command || flags&Queries != 0)
-	receipts := len(value) > 0 && kind != Command && c.flags&wantsReceipt != 0 && flags&Parts != 0
+	receipts := len(value) > 0 && kind != Command && c.flags&wantsReceipt != 0
 	if takes && !receipts {
 		return true
 	}
@@ -352,9 +349,6 @@ func (s *Server) Answer(encoded []byte) {
 
 // reply adds an answer to the open frame, in fragments if it exceeds a frame.
 func (s *Server) reply(c *served, a Answer) {
-	if a.Status >= Failed && c.flags&takesParts == 0 {
-		a = Answer{Sequence: a.Sequence, Status: Lost}
-	}
 	for c.aead != nil {
 		free := cap(s.out) - tagSize - answerHeader - len(s.out)
 		needsEmptyFrame := free < len(a.Data) && len(s.out) > headerSize

@@ -93,7 +93,7 @@ func (s *Server) collect() {
 	}
 }
 
-// announce sends the start of a stored result. A caller without takesParts gets a burst.
+// announce sends the start of a stored result.
 func (s *Server) announce(c *served, a Answer) {
 	h := c.holdingOf(a.Sequence)
 	it := h.find(a.Sequence, false)
@@ -102,12 +102,6 @@ func (s *Server) announce(c *served, a Answer) {
 	case it == nil && kindOf(a.Sequence) == Command: // a retry finds it in the Table
 	case it == nil:
 		s.reply(c, Answer{Sequence: a.Sequence, Status: gone})
-	case c.flags&takesParts == 0:
-		a.Status, a.Data = Result, it.data
-		s.reply(c, a.burst())
-		if it.account == &s.store.commandBytes { // it fetches the rest through the log
-			h.drop(func(other *item) bool { return other == it })
-		}
 	case it.announced || c.credit == 0:
 		s.sendPart(c, it, 0, 0, nil)
 	default:

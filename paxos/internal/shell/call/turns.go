@@ -37,14 +37,13 @@ type Gate interface {
 }
 
 // Filter declines the calls that the gate does not admit, and removes them from the value of the
-// last Receive, or from a copy of it. A caller of release 0.7.0 or earlier would take a decline for
-// a loss, and back off until its deadline. So its calls bypass the gate.
+// last Receive, or from a copy of it.
 func (s *Server) Filter(value []byte, gate Gate) []byte {
-	head := HeadOf(value)
-	c := s.gated
-	if c == nil {
+	if len(value) == HeadSize { // it only acknowledges results
 		return value
 	}
+	head := HeadOf(value)
+	c := s.gated
 	turn := s.line.turnOf(c)
 	kept, anyDeclined := HeadSize, false
 	for rest := value[HeadSize:]; len(rest) > 0; {

@@ -40,18 +40,6 @@ func TestCallerThatGivesUpLeavesTheLine(t *testing.T) {
 	}
 }
 
-// A caller of release 0.7.0 wants no receipts for commands.
-func TestOldCallersBypassTheGate(t *testing.T) {
-	r := newRig(t, 1)
-	r.admit(0)
-	c := r.callers[0]
-	k := r.start(c, "call")
-	c.lanes[Command].admit()
-	c.lanes[Command].sendCalls()
-	c.draft.flags &^= wantsReceipt
-	r.check(t, k)
-}
-
 func TestReplicaLearnsTheTimeLeft(t *testing.T) {
 	for _, left := range []int64{0, 5 * probeNs} {
 		r := newRig(t, 1)

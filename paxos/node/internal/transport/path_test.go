@@ -9,23 +9,22 @@ import (
 	"wirepaxos/paxos/node/internal/fakeport"
 )
 
-// Release 0.5.0 probes with Path messages until the first acknowledgement.
-func TestPathProbesAreAnswered(t *testing.T) {
+func TestOnlyChallengesAreAnswered(t *testing.T) {
 	for _, c := range []struct {
-		length  uint64
-		flags   uint8
-		answers int
-	}{{0, 0, 1}, {fakeport.MTU, 0, 1}, {fakeport.MTU + 1, 0, 0}, {0, paxos.FlagLast, 0}} {
+		sequence uint64
+		flags    uint8
+		answers  int
+	}{{paths.Challenge, 0, 1}, {fakeport.MTU, 0, 0}, {paths.Challenge, paxos.FlagLast, 0}} {
 		m, answers := newProcess(t, "m", nil), 0
 		m.pull(0, endpointWays["p"].Peer, m.frame(paxos.SetOf(4),
-			paxos.Message{Kind: paxos.KindPath, Flags: c.flags, Sequence: c.length}))
+			paxos.Message{Kind: paxos.KindPath, Flags: c.flags, Sequence: c.sequence}))
 		m.FlushAll()
 		for _, frame := range m.ports[0].Sent {
 			var got paxos.Message
 			_, rest, _ := m.parse(frame)
 			paxos.Decode(rest, &got)
 			if got.Kind == paxos.KindPath && got.Flags == paxos.FlagLast &&
-				got.Sequence == c.length {
+				got.Sequence == c.sequence {
 				answers++
 			}
 		}

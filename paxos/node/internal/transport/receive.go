@@ -229,14 +229,12 @@ func (t *Transport) handleLinkLayer(m *paxos.Message) (whole bool) {
 	return whole
 }
 
-// handlePath answers a challenge, or a path MTU probe. Release 0.5.0 sends such probes until the
-// first acknowledgement. One that is longer than the local MTU gets no answer.
+// handlePath handles a challenge, or the answer to one.
 func (t *Transport) handlePath(m *paxos.Message) {
-	probe := wire.PathProbe(m)
 	switch {
 	case m.Flags&paxos.FlagLast != 0:
 		t.handlePathAnswer(m)
-	case probe <= uint64(t.limits.mtu) || probe >= paths.Challenge:
+	case wire.PathProbe(m) >= paths.Challenge:
 		t.links.response = t.answerChallenge(m) // m keeps the sender for the rest of its frame
 		t.Send(0, &t.links.response)
 	}

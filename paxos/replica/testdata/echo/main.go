@@ -1,7 +1,6 @@
 // Echo is a service whose results repeat the request. A test builds it with two releases.
 //
 //	echo PEERS KEY ID DIR    a replica, until its input ends
-//	echo PEERS KEY           a client that checks results of many lengths
 //	echo PEERS KEY load      a client that keeps the replicas busy
 package main
 
@@ -9,7 +8,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -49,10 +47,6 @@ func must(err error) {
 func main() {
 	f, err := cluster.FromPeers(os.Args[1], "storage=memory", "leader_timeout=1s")
 	must(err)
-	if len(os.Args) == 3 {
-		call(f)
-		return
-	}
 	if os.Args[3] == "load" {
 		load(f)
 		return
@@ -66,33 +60,6 @@ func main() {
 	must(err)
 	_, err = io.Copy(io.Discard, os.Stdin)
 	must(err)
-}
-
-// call prints the outcome of a long query. All other calls must succeed.
-func call(f *cluster.File) {
-	ctx := context.Background()
-	c, err := replica.Dial(ctx, replica.ClientConfig{File: f, KeyFile: os.Args[2]})
-	must(err)
-	defer c.Close()
-	text := bytes.Repeat([]byte("0123456789abcdefg"), 200)
-	check := func(send func(context.Context, []byte) ([]byte, error), n int) error {
-		result, err := send(ctx, text[:n])
-		if err == nil && !bytes.Equal(result, echo{}.Query(text[:n])) {
-			log.Fatalf("the result for %d bytes is wrong", n)
-		}
-		return err
-	}
-	var running sync.WaitGroup
-	for _, n := range []int{0, 1, 4, 200, 205, 1000} {
-		running.Go(func() {
-			for range 5 {
-				must(errors.Join(check(c.Submit, n), check(c.Query, n), check(c.QueryStale, n)))
-			}
-		})
-	}
-	running.Wait()
-	must(check(c.Submit, len(text)))
-	fmt.Println(check(c.Query, len(text)))
 }
 
 // load has many callers submit slow commands, far more than a replica's backlog. It prints how many
