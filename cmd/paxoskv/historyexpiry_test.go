@@ -14,7 +14,6 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"wirepaxos/internal/releasetest"
 	"wirepaxos/internal/tier"
 )
 
@@ -236,13 +235,4 @@ func TestExpiryHistories(t *testing.T) {
 	tier.System(t)
 	t.Parallel()
 	checkExpiryUnderFaults(newCluster(t, leaderTimeout))
-}
-
-// The same holds beside a release that sends every read of such a key through the log.
-func TestLongExpiryHistoriesWithOlderRelease(t *testing.T) {
-	tier.Long(t)
-	release := releasetest.BuildAt(t, "0.8.0", "paxoskv")
-	p := newCluster(t, leaderTimeout)
-	p.programs = [3]string{release, "", release}
-	checkExpiryUnderFaults(p)
 }

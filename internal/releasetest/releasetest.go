@@ -40,7 +40,7 @@ func Build(t testing.TB, program string) string {
 	return BuildAt(t, Last(), program)
 }
 
-// BuildAt is Build for an earlier release. It is for tests of something that later ones lack.
+// BuildAt is Build for an earlier release. It is for tests of the data that it stores.
 func BuildAt(t testing.TB, version, program string) string {
 	t.Helper()
 	return compile(t, checkOut(t, version), program)

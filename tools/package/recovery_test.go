@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"wirepaxos/internal/ports"
-	"wirepaxos/internal/releasetest"
 	"wirepaxos/internal/tier"
 )
 
@@ -21,6 +20,7 @@ import (
 type store struct {
 	*site
 	paxoskv   string // the program that is installed
+	options   string // further flags of its next starts
 	addresses [4]string
 }
 
@@ -51,7 +51,7 @@ func (s *store) start(ids ...int) {
 		must(s.t, os.MkdirAll(fmt.Sprintf("%s/run/wirepaxos/paxoskv-%d", s.folder, id), 0o755))
 		s.launch(fmt.Sprint("paxoskv@", id), strings.NewReplacer("\\\n", " ", "%i", fmt.Sprint(id),
 			"/usr/bin/paxoskv", s.paxoskv, "$OPTIONS", "--state-dir /var/lib/paxoskv --listen "+
-				s.addresses[id]).Replace(startLine(text)))
+				s.addresses[id]+" "+s.options).Replace(startLine(text)))
 	}
 }
 
@@ -132,22 +132,15 @@ func (s *store) awaitFiles(pattern string) {
 	})
 }
 
-// A script wedges a store of release 0.2.0, which has no budget for it. With this version its
+// A script wedges a store that is held at level 0, which has no budget for it. After a restart its
 // replicas name the instance, end on SIGTERM, and the runbook's steps bring the store back with all
 // that came before.
 func TestLongCommandThatNeverEnds(t *testing.T) {
 	tier.Long(t)
 	s := newStore(t)
-	// The release does not know "auto" and "encrypt".
-	s.sh(`sed -i 's/^slow_learner .*/slow_learner = "hold"/' /etc/wirepaxos/paxoskv.toml`)
-	s.sh(`sed -i /^encrypt/d /etc/wirepaxos/paxoskv.toml`)
-	installed := s.paxoskv
-	s.paxoskv = releasetest.BuildAt(t, "0.2.0", "paxoskv")
+	s.options = "--hold-level"
 	s.start(1, 2, 3)
-	s.eventually("level 3", func() bool {
-		all := s.status("paxoskv-1").Learners
-		return len(all) == 1 && all[0].Level.Application == 3
-	})
+	s.expect(1, "EXISTS user:1", ":0")
 	s.expect(1, `EVAL "for i=1,20000 do redis.call('SET','user:'..i,i) end return 1" 0`, ":1")
 	filled := s.status("paxoskv-1").Learners[0].Watermark
 	// The script is longer than a value, so it goes in parts, in several instances.
@@ -164,7 +157,7 @@ func TestLongCommandThatNeverEnds(t *testing.T) {
 	s.awaitSaved(1, 2, 3)
 	s.kill(1, 2, 3)
 
-	s.paxoskv = installed
+	s.options = ""
 	s.start(1, 2, 3)
 	var instance string
 	for id := 1; id <= 3; id++ {
