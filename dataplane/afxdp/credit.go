@@ -21,8 +21,8 @@ import (
 // from a redirect that failed or from an earlier process. The backlog can exceed its limit by one
 // NAPI poll, whose packets are counted before they appear in the ring.
 
-// The counters follow the keys in mapQueues. So processes that know no credit can share the
-// program and remove its pins. Each queue has two entries of two words, a cache line apart.
+// The counters follow the keys in mapQueues. Each queue has two entries of two words, a cache line
+// apart.
 const (
 	entrySize     = 8
 	creditEntries = 16 // for each queue
@@ -30,12 +30,12 @@ const (
 	spentEntry, spentAt, bufferAt      = 7, 0, 4 // bufferAt: the bytes that one cell receives
 	ceilingEntry, ceilingAt, droppedAt = 15, 0, 4
 
-	// keyHasCredit marks a queue's key if its process grants credit. Other queues have no limit.
+	// keyHasCredit marks each queue's key. The program of release 0.10.0 limits only such queues.
 	keyHasCredit = 1 << 63
 )
 
 // spendCredit ends the program for a packet that has a socket: it redirects or drops it. R6 is the
-// context, and R7 the queue's key. The map has the keys of so many queues.
+// context. The map has the keys of so many queues.
 func spendCredit(fd, queues int, fragments bool) asm.Instructions {
 	entry := func(to asm.Register, index int) asm.Instructions {
 		return append(append(asm.Instructions{
@@ -45,8 +45,7 @@ func spendCredit(fd, queues int, fragments bool) asm.Instructions {
 			asm.StoreMem(asm.RFP, stackIndex, asm.R1, asm.Word),
 		}, lookup(fd, stackIndex)...), asm.JEq.Imm(asm.R0, 0, "drop"), asm.Mov.Reg(to, asm.R0))
 	}
-	ins := asm.Instructions{asm.JSGE.Imm(asm.R7, 0, "redirect")} // keyHasCredit is the sign
-	ins = append(ins, entry(asm.R8, spentEntry)...)
+	ins := entry(asm.R8, spentEntry)
 	ins = append(ins, entry(asm.R9, ceilingEntry)...)
 	ins = append(ins,
 		asm.Mov.Imm(asm.R0, 1),
@@ -68,7 +67,7 @@ func spendCredit(fd, queues int, fragments bool) asm.Instructions {
 	// In generic mode several CPUs may run the program for one queue.
 	return append(ins,
 		asm.AddAtomic.Mem(asm.R8, asm.R0, asm.Word, spentAt),
-		asm.Mov.Imm(asm.R0, xdpRedirect).WithSymbol("redirect"),
+		asm.Mov.Imm(asm.R0, xdpRedirect),
 		asm.Return(),
 		asm.AddAtomic.Mem(asm.R9, asm.R0, asm.Word, droppedAt).WithSymbol("exhausted"),
 		asm.Mov.Imm(asm.R0, xdpDrop).WithSymbol("drop"),
@@ -77,7 +76,7 @@ func spendCredit(fd, queues int, fragments bool) asm.Instructions {
 }
 
 // credit is the loop's view of its queue's counters, which all wrap around. It is zero while the
-// interface is gone, and with the program of release 0.5.0 or earlier.
+// interface is gone.
 type credit struct {
 	spent, ceiling, dropped *atomic.Uint32
 	counted                 uint32 // value of dropped that the port's counters include
@@ -86,9 +85,6 @@ type credit struct {
 // creditOf maps the counters of a queue whose cells receive so many bytes each. They are valid
 // until closeDescriptors.
 func (s *steering) creditOf(queue, bufferBytes int) (c credit, err error) {
-	if s.queues.Flags()&unix.BPF_F_MMAPABLE == 0 {
-		return credit{}, nil
-	}
 	if s.entries == nil {
 		s.entries, err = unix.Mmap(s.queues.FD(), 0, int(s.queues.MaxEntries())*entrySize,
 			unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
@@ -142,15 +138,19 @@ func rxBufferBytes(c *Config, zeroCopy bool, step int) int {
 	return bytes - bytes%max(step, 1)
 }
 
-// startCredit grants the first credit. note warns if the program takes none and that matters.
-func (p *Port) startCredit(n *nic, c *Config) (note string, err error) {
-	p.maxBacklog = min(c.RxRing, c.FillRing/2, c.Cells/4)
-	p.credit, err = p.steering.creditOf(c.Queue, rxBufferBytes(c, p.zeroCopy, n.rxStep))
-	p.grantCredit()
-	if p.credit.spent == nil && p.zeroCopy {
-		note = fmt.Sprintf("the XDP program is of an older release, so this process blocks all "+
-			"traffic on its queue if it hangs: end all roles on %s, then repeat any "+
-			"`wirepaxos nic attach` after `wirepaxos nic detach %[1]s`", n.name)
+// startCredit grants the first credit. It refuses a program that takes none, which may still be
+// pinned from release 0.5.0.
+func (p *Port) startCredit(n *nic, c *Config) *Error {
+	if p.steering.queues.Flags()&unix.BPF_F_MMAPABLE == 0 {
+		return fault(ErrForeign, nil, "it is of wirepaxos 0.5.0 or earlier: end all roles on %s, "+
+			"run `wirepaxos nic detach %[1]s`, and repeat any `wirepaxos nic attach`", n.name)
 	}
-	return note, err
+	p.maxBacklog = min(c.RxRing, c.FillRing/2, c.Cells/4)
+	var err error
+	p.credit, err = p.steering.creditOf(c.Queue, rxBufferBytes(c, p.zeroCopy, n.rxStep))
+	if err != nil {
+		return fault(ErrProgram, err, "")
+	}
+	p.grantCredit()
+	return nil
 }

@@ -5,8 +5,10 @@ package afxdp
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/cilium/ebpf"
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
@@ -103,11 +105,20 @@ func TestCreditAfterRestart(t *testing.T) {
 	resume(t, a, other) // by the slow path
 	b = openPort(t, cb)
 	overrun(t, a, b, 100)
+}
 
-	// Release 0.5.0 enters the plain key, and grants no credit.
-	must(t, b.steering.queues.Put(uint32(0), steeringKey(&b.link)))
-	b.credit = credit{}
-	resume(t, a, b)
+// The program of release 0.5.0 has no counters, and stays attached while it is pinned.
+func TestProgramWithoutCreditIsRefused(t *testing.T) {
+	newNet(t, 1)
+	queues, err := ebpf.NewMap(&ebpf.MapSpec{Type: ebpf.Array, KeySize: 4, ValueSize: entrySize,
+		MaxEntries: 1})
+	must(t, err)
+	defer queues.Close()
+	p := &Port{steering: &steering{queues: queues}}
+	refused := p.startCredit(&nic{name: "eth1"}, &Config{})
+	if refused == nil || !strings.Contains(refused.Advice, "`wirepaxos nic detach eth1`") {
+		t.Errorf("the error is %v", refused)
+	}
 }
 
 // A descriptor that repeats an earlier one costs its own packet, and no cell gets two owners.

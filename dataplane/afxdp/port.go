@@ -249,11 +249,10 @@ func (p *Port) start(n *nic, c *Config, note string) *Error {
 	notes := []string{note}
 	p.watchStalls(c)
 	p.refill()
-	note, err := p.startCredit(n, c)
-	if err != nil {
-		return fault(ErrProgram, err, "")
+	refused = p.startCredit(n, c)
+	if refused != nil {
+		return refused
 	}
-	notes = append(notes, note)
 	if err := p.steering.enter(c.Queue, p.fd, &p.link); err != nil {
 		return fault(ErrProgram, err, "")
 	}

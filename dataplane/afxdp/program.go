@@ -188,8 +188,8 @@ func lookup(fd int, key int32) asm.Instructions {
 	}
 }
 
-// steer selects the queue's socket for a packet with the queue's key, which it leaves in R7. If
-// there is no socket, the redirect returns XDP_PASS.
+// steer selects the queue's socket for a packet with the queue's key. If there is no socket, the
+// redirect returns XDP_PASS.
 func steer(sockets, queues int) asm.Instructions {
 	return append(lookup(queues, stackQueue), asm.Instructions{
 		asm.JEq.Imm(asm.R0, 0, "unsteered"),

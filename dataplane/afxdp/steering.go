@@ -234,10 +234,7 @@ func (s *steering) enter(queue, fd int, l *header.Link) error {
 	if err := s.sockets.Put(place, uint32(fd)); err != nil {
 		return fmt.Errorf("enter the socket: %w", err)
 	}
-	if s.entries != nil {
-		key |= keyHasCredit
-	}
-	if err := s.queues.Put(place, key); err != nil {
+	if err := s.queues.Put(place, key|keyHasCredit); err != nil {
 		return fmt.Errorf("enter the queue: %w", err)
 	}
 	return nil

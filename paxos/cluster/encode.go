@@ -29,9 +29,6 @@ func (f *File) encodeSettings(b *bytes.Buffer) {
 	fmt.Fprintf(b, "%-11s = \"0x%016x\" # frames of other clusters are ignored\n", "cluster",
 		f.Cluster)
 	for _, s := range f.settings() {
-		if s.key == "udp_segment" && f.UDPSegment == "" {
-			b.WriteString("# ") // older versions refuse the key
-		}
 		comment := s.allowed
 		if s.meaning != "" {
 			comment = s.meaning + ": " + comment

@@ -150,6 +150,7 @@ func defaults() *File {
 		Chunk:       SmallChunk,
 		Hugepages:   HugepagesAuto,
 		BusyPoll:    BusyPollOff,
+		UDPSegment:  UDPSegmentAuto,
 		Encrypt:     true,
 		Batch:       BatchInstance,
 		Storage:     StorageMemory,

@@ -118,7 +118,7 @@ func (s *State) Upgrade(f *File) error {
 
 // upgrade brings both copies up to date, and only then removes the files that they replace.
 func (s *State) upgrade(f *File) error {
-	n, _ := f.Node(s.node) // a node that the file lacks has no identity and no log
+	n, _ := f.Node(s.node) // a node that the file lacks has no identity
 	values := maps.Clone(s.record.values)
 	identities, err := s.ownIdentities(f, n)
 	if err != nil {
@@ -143,27 +143,16 @@ func (s *State) upgrade(f *File) error {
 	if err := s.ensureEmpty(formatEnding); err != nil {
 		return err
 	}
-	// A log makes older programs refuse the directory. Without one, empty files do.
-	hasLog := f.Storage == StorageWAL && n.Roles&(Acceptor|Learner) != 0
-	old := []string{s.path(keySessions), s.path(keyStarts), s.path(keyTicks), s.path(keyVerify)}
+	old := []string{s.path(keySessions), s.path(keyVerify)}
+	for _, key := range counters {
+		old = append(old, s.path(key))
+	}
 	for _, digits := range identities {
 		old = append(old, filepath.Join(s.dir, digits+"."+keyIdentity))
 	}
-	for _, file := range []struct {
-		key  string
-		role Roles
-	}{{keyMarker, Acceptor}, {keyRounds, Proposer}} {
-		if hasLog || !n.Roles.Has(file.role) {
-			old = append(old, s.path(file.key))
-		} else {
-			err = cmp.Or(err, s.ensureEmpty(file.key))
-		}
-	}
-	if err == nil {
-		err = s.remove(old...)
-	}
+	err = s.remove(old...)
 	if err == nil && pins {
-		err = s.releasePinFile(f, hasLog)
+		err = s.releasePinFile(f)
 	}
 	return err
 }

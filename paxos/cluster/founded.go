@@ -128,18 +128,13 @@ func (s *State) KeepPin(f *File) error {
 	return s.saveValue(keyPin, string(f.Charter))
 }
 
-// releasePinFile gives founded.pin up once the record holds it. Without a log an empty file stays,
-// so that an older program does not bootstrap another cluster.
-func (s *State) releasePinFile(f *File, hasLog bool) error {
-	founded := s.sibling(foundedBase)
+// releasePinFile removes founded.pin once the record holds it.
+func (s *State) releasePinFile(f *File) error {
 	err := cmp.Or(s.unpinOthers(f.Charter), s.remove(s.path(unpinnedEnding)))
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case hasLog:
-		return s.remove(founded.path(keyPin))
 	}
-	return founded.ensureEmpty(keyPin)
+	return s.remove(s.sibling(foundedBase).path(keyPin))
 }
 
 // sibling names the files in the same directory that begin with another base.

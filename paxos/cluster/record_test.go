@@ -134,11 +134,8 @@ func atEveryCut(start *crashDisk, do func(*crashDisk), check func(d *crashDisk, 
 }
 
 func TestUpgradeAtEveryCut(t *testing.T) {
-	for storage, files := range map[Storage]string{
-		StorageWAL: "(format-2) log-1 state-1 state-2",
-		// Older programs refuse the empty files.
-		StorageMemory: "(format-2) log-1 (marker) (rounds) state-1 state-2 (founded.pin)",
-	} {
+	const files = "(format-2) log-1 state-1 state-2"
+	for _, storage := range []Storage{StorageWAL, StorageMemory} {
 		f := recordFile(storage)
 		start := format1Disk(t, f)
 		want := contents(start)
@@ -153,6 +150,23 @@ func TestUpgradeAtEveryCut(t *testing.T) {
 					t.Fatalf("in the end %s has\n%s", listing(d), got)
 				}
 			})
+	}
+}
+
+// Up to release 0.10.0, a node without a log has left three empty files beside its record.
+func TestEmptyOldFilesAreAccepted(t *testing.T) {
+	f := recordFile(StorageMemory)
+	d := format2Disk(t, f)
+	want, files := contents(d), listing(d)
+	noErrors(t, nodeOn(d).ensureEmpty(keyMarker), nodeOn(d).ensureEmpty(keyRounds),
+		foundedOn(d).ensureEmpty(keyPin))
+	s, said := repaired(t, d, f)
+	if got := contents(d); got != want || said != "" {
+		t.Errorf("it says %q, and has\n%s\nwant\n%s", said, got, want)
+	}
+	noErrors(t, s.Upgrade(f))
+	if got := contents(d); got != want || listing(d) != files {
+		t.Errorf("in the end %s has\n%s", listing(d), got)
 	}
 }
 

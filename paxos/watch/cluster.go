@@ -151,9 +151,6 @@ func (c *Cluster) add(a *control.ProcessAnswer, before *control.Status) {
 			min(1, one.Cores)
 	}
 	one.BusyTime = min(1, rate(uint64(s.Loop.BusyNs), uint64(before.Loop.BusyNs))/1e9)
-	if s.Loop.BusyNs == 0 { // earlier releases do not report it
-		one.BusyTime = one.Busy
-	}
 	put := func(id paxos.NodeID, role, state string, at, high paxos.Instance, rate float64) {
 		one.ID, one.Role, one.State, one.Rate = id, role, state, rate
 		one.At, one.Behind = at, max(at, high)-at

@@ -69,7 +69,7 @@ func TestCommitLatency(t *testing.T) {
 
 // A loop on a shared core has work nearly always, although it gets little CPU time.
 func TestBusyIsTimeWithWork(t *testing.T) {
-	for busyNs, want := range map[int64]string{1.86e9: " 93% ", 0: " 12% "} {
+	for busyNs, want := range map[int64]string{1.86e9: " 93% ", 0: " 0% "} {
 		earlier, now := pictures()
 		now[1].Status.Loop.BusyNs = busyNs
 		var screen strings.Builder

@@ -67,8 +67,8 @@ func Stop(dir string) (ran bool, err error) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	if signalled == 0 {
-		return true, fmt.Errorf("the process that has %s is not found: it is of an older version, "+
-			"or in another container: end it with `kill`", dir)
+		return true, fmt.Errorf("the process that has %s is not found: it may be in another "+
+			"container: end it with `kill`", dir)
 	}
 	return true, fmt.Errorf("process %d has not ended within %v: end it with `kill -9 %[1]d`",
 		signalled, stopTimeout)

@@ -31,7 +31,7 @@ import (
 const (
 	noteAsk    = "ask"
 	noteAnswer = "answer"
-	// Addresses travel as a PUBLISH, not a store.Note, for feature level 0 and release 0.2.0.
+	// Addresses travel as a PUBLISH, not a store.Note, since feature level 0 has no notes.
 	noteHello = "__paxoskv__:hello"
 )
 
@@ -116,8 +116,7 @@ func (s *Server) newQuery(words ...[]byte) (q *query, note [][]byte) {
 }
 
 // excuseQuiet appends an excuse for each quiet replica to a query's note, as NODE NUMBER. An answer
-// would be a log entry that nobody waits for. Releases up to 0.8.0 answer all the same. The caller
-// holds mu.
+// would be a log entry that nobody waits for. The caller holds mu.
 func (o *others) excuseQuiet(q *query, note [][]byte) [][]byte {
 	for node := range o.live {
 		if o.quiet[node] {
@@ -291,7 +290,7 @@ func (s *Server) takeAnswer(node uint16, number uint64, items [][]byte) {
 }
 
 // livenessQuery announces that its sender is live. An answer has the Unix nanoseconds by its
-// machine's clock, or is empty up to release 0.6.0.
+// machine's clock.
 const livenessQuery = "roll"
 
 // announceLive sends a livenessQuery, once after each time that this replica has regained its

@@ -49,9 +49,6 @@ type Header struct {
 	From, To paxos.NodeID // by the requester's list; switches steer by them
 
 	Leadership Leadership // in an answer
-	// ByOrigin goes with Claimed: the sender has decided by IsSecondTo. Release 0.5.0 decides by
-	// present addresses, and may be wrong.
-	ByOrigin bool
 	// Voters is the size of the sender's membership in an answer, or NoVoter; 0: it does not tell.
 	Voters uint8
 	// Permits, in an answer, is Status.Permits.
@@ -87,7 +84,7 @@ func Write(buf []byte, h Header, status []byte, g *seal.Guard) []byte {
 	le.PutUint32(buf[offRoster:], h.Roster)
 	if n := copy(buf[paxos.FrameHeaderSize:], status); h.Answer {
 		buf[offLeadership], buf[offVoters] = uint8(h.Leadership), h.Voters
-		if h.ByOrigin {
+		if h.Leadership == Claimed { // release 0.10.0 ignores a claim without this byte
 			buf[offByOrigin] = 1
 		}
 		if h.Permits {
@@ -108,8 +105,8 @@ func Read(frame []byte, group paxos.Group, g *seal.Guard) (Header, []byte, paxos
 		Index: frame[offIndex], Owner: paxos.NodeID(frame[offOwner]),
 		Group: paxos.Group(le.Uint16(frame[offGroup:])), From: paxos.NodeID(frame[offSender]),
 		To: paxos.NodeID(frame[paxos.DestinationOffset]), Roster: le.Uint32(frame[offRoster:]),
-		Leadership: Leadership(frame[offLeadership]), ByOrigin: frame[offByOrigin] != 0,
-		Voters: frame[offVoters], Permits: frame[offPermits] != 0}
+		Leadership: Leadership(frame[offLeadership]),
+		Voters:     frame[offVoters], Permits: frame[offPermits] != 0}
 	end := paxos.FrameHeaderSize + int(le.Uint16(frame[offLength:]))
 	switch {
 	case h.Group != group:

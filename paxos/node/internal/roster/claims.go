@@ -87,7 +87,7 @@ func (m *Tracker) noteClaim(answer []byte) {
 func (m *Tracker) answerClaimed(h bootstrap.Header, v *View) {
 	if !h.Answer && h.Owner == 0 && v.status.Lists(uint16(h.From)) {
 		reply := h.Reply()
-		reply.Leadership, reply.ByOrigin = bootstrap.Claimed, true
+		reply.Leadership = bootstrap.Claimed
 		m.net.ReplyBootstrap(reply, v.file.Charter)
 	}
 }

@@ -187,7 +187,7 @@ func (m *Tracker) takeAnswer(in *transport.Input, stranger bool) {
 			m.takeForeign(in, v)
 		}
 		return
-	case h.Leadership == bootstrap.Claimed && h.ByOrigin && v.status.ID != 0:
+	case h.Leadership == bootstrap.Claimed && v.status.ID != 0:
 		m.noteClaim(text)
 		return
 	case h.Roster == 0 && own != 0:

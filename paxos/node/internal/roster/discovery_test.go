@@ -151,18 +151,15 @@ func TestConflictIsOnlyAWarning(t *testing.T) {
 	}
 }
 
-// F8: a peer of release 0.5.0 may have stopped for a wrong reason.
-func TestOnlyACheckedClaimSpreads(t *testing.T) {
-	for _, checked := range []bool{false, true} {
-		p := newPeer1(t, 2, nil, false)
-		peer := p.own
-		peer.ID = 2
-		p.hear(bootstrap.Header{Answer: true, Leadership: bootstrap.Claimed, ByOrigin: checked},
-			peer, nil,
-			fakeport.Addr(2))
-		if p.View().IsClaimed() != checked {
-			t.Errorf("a claim by origin: %v; it stops: %v", checked, !checked)
-		}
+// F8: a node stops once a peer has found that their cluster is a second one.
+func TestClaimSpreads(t *testing.T) {
+	p := newPeer1(t, 2, nil, false)
+	peer := p.own
+	peer.ID = 2
+	p.hear(bootstrap.Header{Answer: true, Leadership: bootstrap.Claimed}, peer, nil,
+		fakeport.Addr(2))
+	if !p.View().IsClaimed() {
+		t.Error("the node goes on")
 	}
 }
 
