@@ -31,7 +31,7 @@ import (
 //   - Operators ask for handovers and for membership changes, also impossible ones, and start a
 //     machine with a cluster file that the others do not have. They switch an acceptor's machine
 //     off for good as soon as they are told that it may go.
-//   - Programs: in some runs some machines begin with an older one (fault_old_release.go).
+//   - Programs: in some runs some machines begin with an older one (fault_upgrade.go).
 //   - Attackers: one sees every frame, and forges, alters and replays frames. In some runs it has
 //     the key of a client. Frames are authenticated then, and operators rotate the keys.
 type Profile struct {

@@ -50,7 +50,7 @@ type world struct {
 	steps     []step // of the profile "ordinary"
 	isOutside bool   // they have left the promise, which ends the run
 
-	upgraded     bool  // while it runs: see fault_old_release.go
+	upgraded     bool  // while it runs: see fault_upgrade.go
 	missingAfter int64 // as in node.Config
 
 	pollAt      int64        // when await polls next
