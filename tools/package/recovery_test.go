@@ -146,14 +146,16 @@ func TestLongCommandThatNeverEnds(t *testing.T) {
 	// The script is longer than a value, so it goes in parts, in several instances.
 	defer s.send(1, `EVAL "while #redis.call('KEYS','job:*')==0 do end" 0 `+
 		strings.Repeat("x", 30000)).Close()
-	s.eventually("the store is wedged", func() bool {
-		for look := range 9 { // a store that is at work does not count its keys
-			if _, counts := s.status(fmt.Sprint("paxoskv-", 1+look%3)).Application["keys"]; counts {
-				return false
-			}
-		}
-		return s.ask(1, "PING") == "+PONG"
-	})
+	awaitWedged := func(id int) {
+		s.eventually("PING gets BUSY", func() bool { // on a slow machine for the first script too
+			var at uint64
+			_, err := fmt.Sscanf(s.ask(id, "PING"), "-BUSY a command of instance %d", &at)
+			return err == nil && at >= uint64(filled)
+		})
+	}
+	for id := 1; id <= 3; id++ {
+		awaitWedged(id)
+	}
 	s.awaitSaved(1, 2, 3)
 	s.kill(1, 2, 3)
 
@@ -161,11 +163,7 @@ func TestLongCommandThatNeverEnds(t *testing.T) {
 	s.start(1, 2, 3)
 	var instance string
 	for id := 1; id <= 3; id++ {
-		s.eventually("PING gets BUSY", func() bool { // on a slow machine for the first script too
-			var at uint64
-			_, err := fmt.Sscanf(s.ask(id, "PING"), "-BUSY a command of instance %d", &at)
-			return err == nil && at >= uint64(filled)
-		})
+		awaitWedged(id)
 		s.at = fmt.Sprint("paxoskv-", id)
 		status := s.do(strings.Replace(commands(t, "### WirepaxosApplyStalled")[0], "paxoskv",
 			s.paxoskv, 1))
