@@ -43,7 +43,7 @@ func Build(t testing.TB, program string) string {
 // BuildAt is Build for an earlier release. It is for tests of the data that it stores.
 func BuildAt(t testing.TB, version, program string) string {
 	t.Helper()
-	return compile(t, checkOut(t, version), program)
+	return compile(t, checkOut(t, version), "cmd/"+program)
 }
 
 // BuildAgainst builds the main package in a folder with the library of a release.
@@ -53,7 +53,7 @@ func BuildAgainst(t testing.TB, version, folder string) string {
 	if err := os.CopyFS(filepath.Join(source, "cmd", program), os.DirFS(folder)); err != nil {
 		t.Fatal(err)
 	}
-	return compile(t, source, program)
+	return compile(t, source, "cmd/"+program)
 }
 
 // checkOut returns a folder with the files of a release.
@@ -79,13 +79,12 @@ func checkOut(t testing.TB, version string) string {
 	return source
 }
 
-func compile(t testing.TB, source, program string) string {
+func compile(t testing.TB, source, folder string) string {
 	t.Helper()
 	// With -trimpath the build cache serves every folder. These are the flags of `make build`, so
 	// unchanged packages are not compiled again.
-	path := filepath.Join(t.TempDir(), program)
-	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", path,
-		"./cmd/"+program)
+	path := filepath.Join(t.TempDir(), filepath.Base(folder))
+	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", path, "./"+folder)
 	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
 	buildtest.Run(t, build)
 	return path

@@ -1,0 +1,90 @@
+package storedtest
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"wirepaxos/internal/buildtest"
+	"wirepaxos/internal/releasetest"
+	"wirepaxos/internal/systemtest"
+	"wirepaxos/paxos/internal/core/wire"
+)
+
+// writers has a release with each library level. This tree writes the levels that have none.
+var writers = map[uint32]string{0: "0.3.0", 1: "0.4.0", 2: "0.4.0", 3: "0.4.0", 4: "0.4.0",
+	5: "0.5.0", 6: "0.7.0", 7: "0.8.0", 8: "0.10.0"}
+
+const (
+	thisPackage = "paxos/replica/internal/storedtest"
+	program     = thisPackage + "/testdata/write"
+)
+
+// buildWriter returns the program testdata/write, whose clusters rise to a level.
+func buildWriter(t *testing.T, level uint32) string {
+	version, isReleased := writers[level]
+	if !isReleased {
+		return systemtest.Program(t, program)
+	}
+	return releasetest.BuildEdited(t, version, program, func(source string) {
+		must(t, os.CopyFS(filepath.Join(source, thisPackage), os.DirFS(".")))
+		for later := level + 1; later <= wire.LibraryLevel; later++ {
+			name := fmt.Sprintf("level%d.go", later)
+			must(t, os.RemoveAll(filepath.Join(source, thisPackage, name)))
+			must(t, os.RemoveAll(filepath.Join(source, program, name)))
+		}
+		if writers[level+1] == version { // the release would pass this level
+			releasetest.Replace(t, filepath.Join(source, "paxos/internal/wire/level.go"),
+				"const LibraryLevel = 4", fmt.Sprint("const LibraryLevel = ", level))
+		}
+	})
+}
+
+// record starts the writer three times on a new cluster in dir, and returns its last report. The
+// second start raises the application's level, which puts the first run into a checkpoint.
+func record(t *testing.T, level uint32, dir string) (report string) {
+	steps := "large unfinished"
+	if level >= wire.LevelEviction { // its release brought deadlines
+		steps += " timers"
+	}
+	if level >= wire.LevelCalls {
+		steps += " calls"
+	}
+	if level >= wire.LevelStreams {
+		steps += " stream"
+	}
+	last := "plain"
+	if level >= wire.LevelPartsExpire-1 {
+		last += " stalled"
+	}
+	sessions := 16
+	if level >= wire.LevelEviction {
+		sessions = 2 // the third start finds the table full
+	}
+	port := reservePorts(t)
+	releasetest.NewCluster(t, dir, 1, port, fmt.Sprintf(settings, sessions, port+1))
+	key := filepath.Join(t.TempDir(), "key")
+	must(t, os.WriteFile(key, []byte("send cluster:"+strings.Repeat("5a", 32)+"\n"), 0o600))
+	writer := buildWriter(t, level)
+	for _, run := range []string{"0 " + steps, "1", "1 " + steps + " " + last} {
+		args := []string{filepath.Join(dir, releasetest.ClusterFile), key,
+			releasetest.StateDir(dir, 1)}
+		args = append(args, strings.Fields(run)...)
+		report = string(buildtest.Run(t, exec.CommandContext(t.Context(), writer, args...)))
+	}
+	t.Log("the writer reports:\n" + report)
+	return report
+}
+
+// settings makes the parts of a command small, and adds the plain client.
+const settings = `max_value = 256
+sessions = %d
+[[node]]
+id = 2
+roles = ["client"]
+ip = "127.0.0.1"
+port = %d
+`

@@ -1,0 +1,125 @@
+// Write runs the only replica of a ledger, submits commands in all ways that its release has, and
+// prints the state.
+//
+//	write CLUSTER-FILE KEY STATE-DIR LEVEL [STEP...]
+//
+// It does not close the replica, so the session stays open.
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"math"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/client"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/node"
+	"wirepaxos/paxos/replica"
+	"wirepaxos/paxos/replica/internal/storedtest"
+)
+
+var ctx = context.Background()
+
+type service struct {
+	*replica.Replica
+	file *cluster.File
+	key  string
+}
+
+var steps = map[string]func(s *service){
+	"large":      func(s *service) { s.submit(large("whole")) },
+	"timers":     timers,
+	"unfinished": unfinished,
+	"stalled":    stalled,
+	"plain":      plain,
+}
+
+func main() {
+	f, _, err := cluster.Load(os.Args[1])
+	must(err)
+	level, err := strconv.Atoi(os.Args[4])
+	must(err)
+	s := &service{file: f, key: os.Args[2]}
+	ledger := &storedtest.Ledger{}
+	s.Replica, err = replica.Open(replica.Config{File: f, Node: 1, KeyFile: s.key,
+		StateDir: os.Args[3], Machine: ledger, Level: uint32(level), Warn: log.Printf})
+	must(err)
+	must(s.Read(ctx, func() {}))
+	time.Sleep(3 * time.Second) // for the level and its checkpoint; the test checks both
+	for _, name := range os.Args[5:] {
+		steps[name](s)
+		s.submit([]byte(name + " done"))
+	}
+	must(s.Read(ctx, func() { fmt.Print(ledger.Report()) }))
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func (s *service) submit(command []byte) {
+	_, err := s.Submit(ctx, command)
+	must(err)
+}
+
+// large returns a command with several times as many parts as may be in flight.
+func large(name string) []byte { return bytes.Repeat([]byte(name), 200_000/len(name)) }
+
+func timers(s *service) {
+	s.submit([]byte(storedtest.Timers))
+	time.Sleep(time.Second)
+}
+
+// unfinished leaves the first parts of a command behind. During Peek they get no answer.
+func unfinished(s *service) {
+	brief, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	s.Peek(func() {
+		_, err := s.Submit(brief, large("unfinished"))
+		if !errors.Is(err, replica.ErrNotApplied) {
+			log.Fatalf("the command was to stay unfinished: %v", err)
+		}
+	})
+}
+
+// stalled submits a command whose later parts come after the first ones may have expired.
+func stalled(s *service) {
+	var submitting sync.WaitGroup
+	s.Peek(func() {
+		submitting.Go(func() { s.submit(large("stalled")) })
+		time.Sleep(35 * time.Second)
+	})
+	submitting.Wait()
+}
+
+// lookalike is a plain client that submits one value in the form of a command.
+type lookalike struct {
+	sent bool
+	done chan struct{}
+}
+
+func (l *lookalike) Fill(_ paxos.Time, c *client.Client) {
+	l.sent = l.sent || c.Submit(0, []byte("\x01lookalike"))
+}
+func (l *lookalike) Done(paxos.Time, *client.Outcome) { close(l.done) }
+func (l *lookalike) Deadline() paxos.Time             { return math.MaxInt64 }
+
+func plain(s *service) {
+	l := &lookalike{done: make(chan struct{})}
+	p, err := node.Open(node.Spec{File: s.file, Nodes: []uint16{2}, KeyFile: s.key,
+		Core: node.CoreOfFile, StateDir: os.Args[3],
+		Client: &node.ClientSpec{Source: l, Sessions: 1, Outstanding: 1, MaxValue: 16}})
+	must(err)
+	go func() { must(p.Run()) }()
+	<-l.done
+}
