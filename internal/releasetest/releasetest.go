@@ -37,13 +37,7 @@ func Last() string { return releases[len(releases)-1].version }
 // in a shallow clone.
 func Build(t testing.TB, program string) string {
 	t.Helper()
-	return BuildAt(t, Last(), program)
-}
-
-// BuildAt is Build for an earlier release. It is for tests of the data that it stores.
-func BuildAt(t testing.TB, version, program string) string {
-	t.Helper()
-	return compile(t, checkOut(t, version), "cmd/"+program)
+	return compile(t, checkOut(t, Last()), "cmd/"+program)
 }
 
 // BuildAgainst builds the main package in a folder with the library of a release.
