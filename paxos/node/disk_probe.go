@@ -24,15 +24,11 @@ func newDiskProbe(name string, state *cluster.State, start func(*wal.Work)) *dis
 // disk that stops is reported from the second call on, however well it has worked before. A success
 // also counts for the calls of the next grace period, since several peers ask at once.
 func (p *diskProbe) works(now, grace paxos.Time) bool {
-	if now < p.until {
-		return true
-	}
-	worked := p.write.Ended(now) && p.write.Err() == nil
-	if worked {
+	if p.write.Ended(now) && p.write.Err() == nil {
 		p.until = now + grace
 	}
 	if p.write.Idle(now) {
 		p.write.Begin(p.start)
 	}
-	return worked
+	return now < p.until
 }

@@ -56,6 +56,27 @@ func TestDiskProbe(t *testing.T) {
 	expect(false, "after the loss of the directory")
 }
 
+// The disk may move away right after any call. One later call and its grace may still miss that.
+func TestProbeKeepsNoOldSuccess(t *testing.T) {
+	const grace = 25e7
+	hasDisk := true
+	p := &diskProbe{write: wal.NewWork("node 1", "fails", func() error { return nil })}
+	p.start = func(w *wal.Work) {
+		if hasDisk {
+			atOnce(w)
+		}
+	}
+	p.works(1e9, grace)
+	if !p.works(2e9, grace) {
+		t.Fatal("a working disk is not reported")
+	}
+	hasDisk = false
+	p.works(2e9+grace/2, grace)
+	if p.works(3e9, grace) {
+		t.Error("it reports a write from before the previous call")
+	}
+}
+
 // withoutDescriptors calls do while the process can open no file. The test must not be parallel.
 func withoutDescriptors(t *testing.T, do func()) {
 	t.Helper()
