@@ -94,6 +94,14 @@ var shrunkHistories = []struct {
 		{verb: startBackup, at: 3, member: 2},
 		{verb: startBackup, at: 4, member: 2},
 		{afterMs: 20000, verb: keepQuiet}}},
+	{"a backup that a bare majority meets first", 368, []step{
+		{verb: stopProcess, at: 0},
+		{afterMs: 8000, verb: killProcess, at: 1},
+		{verb: moveName, at: 5, member: 3},
+		{verb: startBackup, at: 5, member: 3},
+		{verb: startProcess, at: 1},
+		{verb: moveName, at: 2, member: 3},
+		{verb: keepQuiet}}},
 }
 
 var misledNodes = []step{
