@@ -174,6 +174,9 @@ func (n *Node) noteDuplicate(found transport.Duplicate) {
 	isNews := n.now >= s.until || hasJustYielded
 	*s = sighting{found, n.now + max(minDuplicateNs, n.leaderSilence())}
 	own := n.standing()
+	if own.JoinEpoch != 0 && own.High < found.Other.High && n.roles.acceptors[0].DoubtsAll() {
+		own.Promised = 0 // the elections that fail for its doubt raise its ballot
+	}
 	if n.here.Has(found.Node) && n.mayYield(own, &found) && isBehind(own, found.Other) {
 		n.yield()
 		isNews = true

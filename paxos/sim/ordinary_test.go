@@ -102,6 +102,16 @@ var shrunkHistories = []struct {
 		{verb: startProcess, at: 1},
 		{verb: moveName, at: 2, member: 3},
 		{verb: keepQuiet}}},
+	{"such a backup after futile elections", 368, []step{
+		{verb: stopProcess, at: 0},
+		{afterMs: 8000, verb: killProcess, at: 1},
+		{verb: moveName, at: 5, member: 3},
+		{verb: startBackup, at: 5, member: 3},
+		{verb: startProcess, at: 1},
+		{verb: stopProcess, at: 2},
+		{afterMs: 14000, verb: moveName, at: 2, member: 3},
+		{verb: startProcess, at: 2},
+		{verb: keepQuiet}}},
 }
 
 var misledNodes = []step{
