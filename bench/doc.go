@@ -14,7 +14,7 @@
 //     LearnerEnd. Merge joins the clients' results, Check compares the acknowledgements with the
 //     tallies, and a Report has all of it, for people and as JSON.
 //
-// A Suite has the runs of many configurations. docs/performance.md explains the figures.
+// A Suite has the runs of many configurations. docs/bench-reference.md explains the figures.
 //
 // # What a latency is
 //
