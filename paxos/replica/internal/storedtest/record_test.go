@@ -62,10 +62,11 @@ func record(t *testing.T, level uint32, dir string) (report string) {
 	}
 	sessions := 16
 	if level >= wire.LevelEviction {
-		sessions = 2 // the third start finds the table full
+		sessions = 2 // the replica and the plain client fill the table
+		last += " evicting"
 	}
 	port := reservePorts(t)
-	releasetest.NewCluster(t, dir, 1, port, fmt.Sprintf(settings, sessions, port+1))
+	releasetest.NewCluster(t, dir, 1, port, fmt.Sprintf(settings, sessions, port+1, port+2))
 	key := filepath.Join(t.TempDir(), "key")
 	must(t, os.WriteFile(key, []byte("send cluster:"+strings.Repeat("5a", 32)+"\n"), 0o600))
 	writer := buildWriter(t, level)
@@ -79,11 +80,16 @@ func record(t *testing.T, level uint32, dir string) (report string) {
 	return report
 }
 
-// settings makes the parts of a command small, and adds the plain client.
+// settings makes the parts of a command small, and adds two clients.
 const settings = `max_value = 256
 sessions = %d
 [[node]]
 id = 2
+roles = ["client"]
+ip = "127.0.0.1"
+port = %d
+[[node]]
+id = 3
 roles = ["client"]
 ip = "127.0.0.1"
 port = %d

@@ -2,8 +2,6 @@
 // prints the state.
 //
 //	write CLUSTER-FILE KEY STATE-DIR LEVEL [STEP...]
-//
-// It does not close the replica, so the session stays open.
 package main
 
 import (
@@ -97,7 +95,9 @@ func stalled(s *service) {
 	var submitting sync.WaitGroup
 	s.Peek(func() {
 		submitting.Go(func() { s.submit(large("stalled")) })
-		time.Sleep(35 * time.Second)
+		time.Sleep(33 * time.Second)
+		submitting.Go(func() { s.submit([]byte("between")) }) // parts expire only at another value
+		time.Sleep(time.Second)
 	})
 	submitting.Wait()
 }
@@ -114,11 +114,17 @@ func (l *lookalike) Fill(_ paxos.Time, c *client.Client) {
 func (l *lookalike) Done(paxos.Time, *client.Outcome) { close(l.done) }
 func (l *lookalike) Deadline() paxos.Time             { return math.MaxInt64 }
 
-func plain(s *service) {
+func plain(s *service) { s.submitFrom(2, node.ClientSpec{}) }
+
+// submitFrom runs a lookalike on another node. Its session stays open.
+func (s *service) submitFrom(id uint16, c node.ClientSpec) {
 	l := &lookalike{done: make(chan struct{})}
-	p, err := node.Open(node.Spec{File: s.file, Nodes: []uint16{2}, KeyFile: s.key,
-		Core: node.CoreOfFile, StateDir: os.Args[3],
-		Client: &node.ClientSpec{Source: l, Sessions: 1, Outstanding: 1, MaxValue: 16}})
+	c.Source = l
+	c.Sessions = 1
+	c.Outstanding = 1
+	c.MaxValue = 16
+	p, err := node.Open(node.Spec{File: s.file, Nodes: []uint16{id}, KeyFile: s.key,
+		Core: node.CoreOfFile, StateDir: os.Args[3], Client: &c})
 	must(err)
 	go func() { must(p.Run()) }()
 	<-l.done
