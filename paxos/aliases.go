@@ -127,7 +127,6 @@ const (
 	CauseGap        = outbox.CauseGap
 	CauseRecovery   = outbox.CauseRecovery
 	CauseMembers    = outbox.CauseMembers
-	NumCauses       = outbox.NumCauses
 	CauseForgotten  = outbox.CauseForgotten
 	AllCauses       = outbox.AllCauses
 )
@@ -372,9 +371,6 @@ func Encode(b []byte, m *Message) { wire.Encode(b, m) }
 
 // Decode reads the first message of b into m and returns the rest.
 func Decode(b []byte, m *Message) (rest []byte, drop Drop) { return wire.Decode(b, m) }
-
-// CountAccepted returns how many instances a valid Accepted names in its Data.
-func CountAccepted(list []byte) (n int) { return wire.CountAccepted(list) }
 
 // NextAcceptedRange reads the first entry of a valid Accepted's Data: n instances from first on. It
 // also returns the rest. n is 0 at the end.

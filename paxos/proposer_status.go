@@ -38,11 +38,6 @@ func (p *Proposer) Leader() NodeID { return p.election.Leader }
 // Leadership returns who leads as far as this proposer knows, since when, and why.
 func (p *Proposer) Leadership() Leadership { return p.election.History.Last() }
 
-// LeadershipCauses returns how often each cause below NumCauses changed the leadership.
-func (p *Proposer) LeadershipCauses() [NumCauses]uint64 {
-	return [NumCauses]uint64(p.election.History.Causes[:NumCauses])
-}
-
 // ChangesBy returns how often a cause, below AllCauses, changed the leadership.
 func (p *Proposer) ChangesBy(c Cause) uint64 { return p.election.History.Causes[c] }
 

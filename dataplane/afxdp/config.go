@@ -34,18 +34,18 @@ const (
 const (
 	DefaultCells          = 4096
 	DefaultFillRing       = 2048
-	DefaultCompletionRing = 1024
-	DefaultRxRing         = 2048
-	DefaultTxRing         = 1024
+	defaultCompletionRing = 1024
+	defaultRxRing         = 2048
+	defaultTxRing         = 1024
 
 	// SmallCell and LargeCell are the possible sizes of a cell (UMEM chunk), in bytes. A small one
 	// is enough for an MTU of 1,500.
 	SmallCell = 2048
 	LargeCell = 4096
 
-	// MaxRing is the largest ring, in descriptors, and MaxCells the largest UMEM, in cells.
-	MaxRing  = 1 << 15
-	MaxCells = 1 << 18
+	// maxRing is the largest ring, in descriptors, and maxCells the largest UMEM, in cells.
+	maxRing  = 1 << 15
+	maxCells = 1 << 18
 
 	minRing  = 32 // what the kernel may send at one kick (TX_BATCH_SIZE)
 	minCells = 64
@@ -57,23 +57,23 @@ const (
 var (
 	_ = [0]struct{}([DefaultCells & (DefaultCells - 1)]struct{}{})
 	_ = [0]struct{}([DefaultFillRing & (DefaultFillRing - 1)]struct{}{})
-	_ = [0]struct{}([DefaultCompletionRing & (DefaultCompletionRing - 1)]struct{}{})
-	_ = [0]struct{}([DefaultRxRing & (DefaultRxRing - 1)]struct{}{})
-	_ = [0]struct{}([DefaultTxRing & (DefaultTxRing - 1)]struct{}{})
+	_ = [0]struct{}([defaultCompletionRing & (defaultCompletionRing - 1)]struct{}{})
+	_ = [0]struct{}([defaultRxRing & (defaultRxRing - 1)]struct{}{})
+	_ = [0]struct{}([defaultTxRing & (defaultTxRing - 1)]struct{}{})
 )
 
-// DefaultBusyRetry is how long Open retries to bind a busy queue. The kernel frees a queue some
+// defaultBusyRetry is how long Open retries to bind a busy queue. The kernel frees a queue some
 // 20 ms after its last socket was closed, and after seconds on a machine under load.
-const DefaultBusyRetry = 10 * time.Second
+const defaultBusyRetry = 10 * time.Second
 
 const (
 	busyPause = 5 * time.Millisecond   // between two tries
 	busyGrace = 500 * time.Millisecond // a shorter wait for a queue is not logged
 )
 
-// DefaultLinkWait is how long Open waits for a link that the driver resets while the port opens.
+// defaultLinkWait is how long Open waits for a link that the driver resets while the port opens.
 // Drivers of 10 Gbit/s and more need one to four seconds.
-const DefaultLinkWait = 10 * time.Second
+const defaultLinkWait = 10 * time.Second
 
 // PeerAddr is the address of a peer. Its index in Config.Peers is its dataplane.Peer.
 //
@@ -175,8 +175,8 @@ type Config struct {
 	TxRing         int
 
 	BusyPoll  BusyPoll
-	BusyRetry time.Duration // DefaultBusyRetry if 0; negative: try once
-	LinkWait  time.Duration // DefaultLinkWait if 0; negative: do not wait
+	BusyRetry time.Duration // 10 s if 0; negative: try once
+	LinkWait  time.Duration // 10 s if 0; negative: do not wait
 }
 
 // withDefaults fills in defaults for zero fields and runs the checks that do not depend on the
@@ -190,9 +190,9 @@ func (c Config) withDefaults() (Config, error) {
 	set(&c.Cells, DefaultCells)
 	set(&c.CellSize, SmallCell)
 	set(&c.FillRing, DefaultFillRing)
-	set(&c.CompletionRing, DefaultCompletionRing)
-	set(&c.RxRing, DefaultRxRing)
-	set(&c.TxRing, DefaultTxRing)
+	set(&c.CompletionRing, defaultCompletionRing)
+	set(&c.RxRing, defaultRxRing)
+	set(&c.TxRing, defaultTxRing)
 	if c.BusyPoll.Prefer {
 		set(&c.BusyPoll.Micros, 20)
 		set(&c.BusyPoll.Budget, 64)
@@ -201,8 +201,8 @@ func (c Config) withDefaults() (Config, error) {
 	c.Hugepages = cmp.Or(c.Hugepages, HugepagesAuto)
 	c.Link = cmp.Or(c.Link, LinkEthernet)
 	c.EtherType = cmp.Or(c.EtherType, header.TypeOwn)
-	c.BusyRetry = cmp.Or(c.BusyRetry, DefaultBusyRetry)
-	c.LinkWait = cmp.Or(c.LinkWait, DefaultLinkWait)
+	c.BusyRetry = cmp.Or(c.BusyRetry, defaultBusyRetry)
+	c.LinkWait = cmp.Or(c.LinkWait, defaultLinkWait)
 	return c, c.check()
 }
 
@@ -234,11 +234,11 @@ func (c *Config) check() error {
 		name             string
 		value, low, high int
 	}{
-		{"cells", c.Cells, minCells, MaxCells},
-		{"fill ring", c.FillRing, minRing, MaxRing},
-		{"completion ring", c.CompletionRing, minRing, MaxRing},
-		{"RX ring", c.RxRing, minRing, MaxRing},
-		{"TX ring", c.TxRing, minRing, MaxRing},
+		{"cells", c.Cells, minCells, maxCells},
+		{"fill ring", c.FillRing, minRing, maxRing},
+		{"completion ring", c.CompletionRing, minRing, maxRing},
+		{"RX ring", c.RxRing, minRing, maxRing},
+		{"TX ring", c.TxRing, minRing, maxRing},
 	} {
 		if s.value < s.low || s.value > s.high || s.value&(s.value-1) != 0 {
 			return fmt.Errorf("%s of %d: want a power of two from %d to %d", s.name, s.value,

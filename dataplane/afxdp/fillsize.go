@@ -14,7 +14,7 @@ const fillSpare = 1024
 
 // fillFor returns the size of the fill ring for a NIC whose RX ring has so many descriptors.
 func fillFor(descriptors int) int {
-	return min(1<<bits.Len(uint(descriptors+fillSpare-1)), MaxRing)
+	return min(1<<bits.Len(uint(descriptors+fillSpare-1)), maxRing)
 }
 
 // rxRingSize returns a size with room for every cell that the kernel can have (credit.go).

@@ -59,7 +59,7 @@ func TestFillTooSmallForTheNICsRing(t *testing.T) {
 
 // A port that does not get the memory for a long RX ring asks for the default.
 func TestFillWithoutTheMemory(t *testing.T) {
-	withRxRing(t, MaxRing) // 64 hugepages, which no test reserves
+	withRxRing(t, maxRing) // 64 hugepages, which no test reserves
 	newNet(t, 1)
 	c, _ := ends(LinkEthernet)
 	c.Mode, c.Hugepages, c.BusyRetry = ModeAuto, HugepagesOn, -1
@@ -73,7 +73,7 @@ func TestFillWithoutTheMemory(t *testing.T) {
 
 func TestFillFor(t *testing.T) {
 	for descriptors, want := range map[int]int{1024: DefaultFillRing, 2048: 4096, 4096: 8192,
-		8160: 16384, 1 << 15: MaxRing} {
+		8160: 16384, 1 << 15: maxRing} {
 		if got := fillFor(descriptors); got != want {
 			t.Errorf("%d descriptors: %d, want %d", descriptors, got, want)
 		}

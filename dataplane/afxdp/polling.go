@@ -197,7 +197,7 @@ func (w *pollingWatch) countCarrierChanges(index int) {
 }
 
 func (w *pollingWatch) isSettled() bool {
-	return dataplane.Now()-w.boundAt > int64(DefaultLinkWait)
+	return dataplane.Now()-w.boundAt > int64(defaultLinkWait)
 }
 
 // needsNewSocket reports whether the decision about busy polling may be outdated. The link is up.
@@ -231,7 +231,7 @@ func (w *watch) rebind() {
 	w.config.unstableNAPI = w.polling.rebinds >= maxRebinds
 	w.park(linkRebinding)
 	if w.parked {
-		w.reopen(DefaultBusyRetry)
+		w.reopen(defaultBusyRetry)
 	}
 }
 

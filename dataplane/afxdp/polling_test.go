@@ -230,7 +230,7 @@ func TestNewSocketAfterUnseenLinkLoss(t *testing.T) {
 	t.Cleanup(func() { carrierChangesOf = real })
 	carrierChangesOf = func(int) (int, error) { // it runs on the watcher's goroutine
 		if w := settles.Swap(nil); w != nil {
-			w.polling.boundAt -= 2 * int64(DefaultLinkWait)
+			w.polling.boundAt -= 2 * int64(defaultLinkWait)
 		}
 		defer looks.Add(1)
 		return int(changes.Load()), nil
@@ -292,12 +292,12 @@ func TestRebindingEnds(t *testing.T) {
 func TestOwnResetNeedsNoNewSocket(t *testing.T) {
 	var w pollingWatch
 	w.follow(polling{})
-	w.boundAt += int64(DefaultLinkWait) // however slow this test is
+	w.boundAt += int64(defaultLinkWait) // however slow this test is
 	w.noteLinkLoss(LinkNoCarrier)
 	if w.bounced {
 		t.Error("a carrier that is lost right after the bind counts")
 	}
-	w.boundAt -= 3 * int64(DefaultLinkWait)
+	w.boundAt -= 3 * int64(defaultLinkWait)
 	w.noteLinkLoss(LinkNoCarrier)
 	if !w.bounced {
 		t.Error("a carrier that is lost later does not count")

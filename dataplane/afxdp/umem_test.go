@@ -140,7 +140,7 @@ func TestHugepages(t *testing.T) {
 func TestTooFewHugepages(t *testing.T) {
 	newNet(t, 1)
 	ca, cb := ends(LinkEthernet)
-	ca.Cells, ca.CellSize, ca.Hugepages = MaxCells/2, LargeCell, HugepagesOn // 512 MiB
+	ca.Cells, ca.CellSize, ca.Hugepages = maxCells/2, LargeCell, HugepagesOn // 512 MiB
 	_, free, err := reservedHugepages(hugepagesDir)
 	if err != nil || free >= hugepagesOf(ca.Cells*ca.CellSize) {
 		t.Skipf("needs a machine where fewer than 256 hugepages are free: %d, %v", free, err)

@@ -35,8 +35,8 @@ import (
 
 const (
 	DefaultMTU    = 1472       // that of the udp port, so that a frame fits either
-	MaxMTU        = 1 << 16    // bytes
-	DefaultFrames = 1024       // cells in each direction
+	maxMTU        = 1 << 16    // bytes
+	defaultFrames = 1024       // cells in each direction
 	DefaultDir    = "/dev/shm" // memory that is never written to a disk
 
 	minFrames = 64 // one word of the bitmap of held cells
@@ -58,8 +58,8 @@ type Config struct {
 	Name   string // letters, digits, dots, dashes and underscores; "loops" by default
 	Dir    string // for OpenShared: where the ring's file lies; DefaultDir by default
 	Side   Side   // for OpenShared
-	MTU    int    // largest payload in bytes, at most MaxMTU; DefaultMTU by default
-	Frames int    // cells in each direction, a power of two; DefaultFrames by default
+	MTU    int    // largest payload in bytes, at most 65,536; DefaultMTU by default
+	Frames int    // cells in each direction, a power of two; 1,024 by default
 }
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9_-][A-Za-z0-9._-]{0,99}$`)
@@ -68,7 +68,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.Name = cmp.Or(c.Name, "loops")
 	c.Dir = cmp.Or(c.Dir, DefaultDir)
 	c.MTU = cmp.Or(c.MTU, DefaultMTU)
-	c.Frames = cmp.Or(c.Frames, DefaultFrames)
+	c.Frames = cmp.Or(c.Frames, defaultFrames)
 	switch {
 	case !validName.MatchString(c.Name):
 		return c, fmt.Errorf("mem: ring %q: a name has 1 to 100 letters, digits, dots, dashes "+
@@ -76,8 +76,8 @@ func (c Config) withDefaults() (Config, error) {
 	case c.Side > B:
 		return c, fmt.Errorf("mem: ring %s: side %d: there are only A (0) and B (1)", c.Name,
 			c.Side)
-	case c.MTU < 1 || c.MTU > MaxMTU:
-		return c, fmt.Errorf("mem: ring %s: MTU %d: give 1 to %d", c.Name, c.MTU, MaxMTU)
+	case c.MTU < 1 || c.MTU > maxMTU:
+		return c, fmt.Errorf("mem: ring %s: MTU %d: give 1 to %d", c.Name, c.MTU, maxMTU)
 	case c.Frames < minFrames || c.Frames > maxFrames || c.Frames&(c.Frames-1) != 0:
 		return c, fmt.Errorf("mem: ring %s: %d frames: give a power of two from %d to %d", c.Name,
 			c.Frames, minFrames, maxFrames)

@@ -34,7 +34,7 @@ func TestConfigSaysWhatToDo(t *testing.T) {
 		"a name has":         {Name: "a/b"},
 		"no dot in front":    {Name: ".hidden"},
 		"1 to 100":           {Name: strings.Repeat("x", 101)},
-		"give 1 to 65536":    {MTU: MaxMTU + 1},
+		"give 1 to 65536":    {MTU: maxMTU + 1},
 		"a power of two":     {Frames: 1000},
 		"from 64 to 1048576": {Frames: 32},
 		"only A (0)":         {Side: 2},

@@ -115,7 +115,7 @@ func TestForeignFiles(t *testing.T) {
 	dir := t.TempDir()
 	c := Config{Dir: dir, Name: "r"}
 	path := filepath.Join(dir, "r.ring")
-	whole := layoutOf(Config{Frames: DefaultFrames, MTU: DefaultMTU})
+	whole := layoutOf(Config{Frames: defaultFrames, MTU: DefaultMTU})
 	stamped := func(version, frames uint64, size int) []byte {
 		b := make([]byte, size)
 		form := whole.form()
@@ -138,7 +138,7 @@ func TestForeignFiles(t *testing.T) {
 		"garbage":         {garbage, "not a ring's file"},
 		"garbage, length": {sameLength, "not a ring's file"},
 		"zeros and a one": {halfZero, "not a ring's file"},
-		"other version":   {stamped(2, DefaultFrames, whole.bytes), "format 2, here 1"},
+		"other version":   {stamped(2, defaultFrames, whole.bytes), "format 2, here 1"},
 		"other frames": {stamped(1, 512, 1<<20),
 			"made for 512 frames of 1472 bytes, asked for 1024 of 1472"},
 		"form and length":   {stamped(1, 512, whole.bytes), "made for 512 frames"},
@@ -257,7 +257,7 @@ func waitForDescriptor(t *testing.T, path string, n int) {
 func TestUnfinishedFiles(t *testing.T) {
 	c := Config{Dir: t.TempDir(), Name: "r"}
 	path := filepath.Join(c.Dir, "r.ring")
-	l := layoutOf(Config{Frames: DefaultFrames, MTU: DefaultMTU})
+	l := layoutOf(Config{Frames: defaultFrames, MTU: DefaultMTU})
 	sized := make([]byte, l.bytes)
 	formed := make([]byte, l.bytes)
 	binary.NativeEndian.PutUint64(formed[atForm:], 1)

@@ -64,7 +64,7 @@ func (p *Port) fillMessages() {
 }
 
 // zeros pad a frame, to twice its length at most.
-var zeros [MaxMTU / 2]byte
+var zeros [maxMTU / 2]byte
 
 // nextGSOBatch returns how many of the first frames form a GSO batch, and its segment size. All but
 // the last have that size, or are padded to it.
@@ -79,7 +79,7 @@ func (p *Port) nextGSOBatch(frames []queued) (n, size int) {
 		grown := max(size, length)
 		padding := n*grown - bytes
 		if padding > 0 && (!p.gso.padded[peer] || padding > bytes/8 || grown > 2*shortest) ||
-			n*grown+length > MaxMTU-ipv6Extra || !p.fragments.fits(frames[n]) {
+			n*grown+length > maxMTU-ipv6Extra || !p.fragments.fits(frames[n]) {
 			break
 		}
 		size, bytes, shortest = grown, bytes+length, min(shortest, length)

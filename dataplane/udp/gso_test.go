@@ -126,11 +126,11 @@ func TestLargestGroups(t *testing.T) {
 	addrA, addrB := freshAddr(), freshAddr()
 	a := mustOpen(t, Config{Listen: addrA, Peers: []netip.AddrPort{addrB}})
 	b := mustOpen(t, Config{Listen: addrB, Peers: []netip.AddrPort{addrA}})
-	for _, length := range []int{1, 1023, 1024, DefaultMTU} {
+	for _, length := range []int{1, 1023, 1024, defaultMTU} {
 		lengths := slices.Repeat([]int{length}, 200)
 		queueFrames(t, a, 1, lengths...)
 		a.Flush()
-		if longest := min(maxGSOBatch, MaxMTU/length); a.tx.framesIn(1) != longest {
+		if longest := min(maxGSOBatch, maxMTU/length); a.tx.framesIn(1) != longest {
 			t.Errorf("%d frames of %d bytes in a group, want %d", a.tx.framesIn(1), length, longest)
 		}
 		expectFrames(t, b, 128, 0, 1, lengths...)

@@ -117,7 +117,7 @@ func TestSetFragmenting(t *testing.T) {
 	must(t, netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, MTU: 1280,
 		Dst: &net.IPNet{IP: hostAt(0).Addr().AsSlice(), Mask: net.CIDRMask(28, 32)}}))
 	a := mustOpen(t, Config{Listen: hostAt(1), Peers: []netip.AddrPort{hostAt(3), hostAt(4)}})
-	if a.MTU() != DefaultMTU || a.UnfragmentedMTU() != 1432 {
+	if a.MTU() != defaultMTU || a.UnfragmentedMTU() != 1432 {
 		t.Errorf("MTU %d, unfragmented %d", a.MTU(), a.UnfragmentedMTU())
 	}
 	a.SetSegmenting(false) // the interface would count a GSO batch as one packet
@@ -162,7 +162,7 @@ func TestAllOptionsRefused(t *testing.T) {
 
 // RxCapacity frames wait in the socket's buffer, and twice as many do not.
 func TestRxCapacity(t *testing.T) {
-	for _, mtu := range []int{1200, DefaultMTU, 4096} {
+	for _, mtu := range []int{1200, defaultMTU, 4096} {
 		addrA, addrB := freshAddr(), freshAddr()
 		a := mustOpen(t, Config{Listen: addrA, Peers: []netip.AddrPort{addrB}, MTU: mtu,
 			NoSegments: true})

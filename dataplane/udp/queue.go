@@ -13,7 +13,7 @@ type queue struct {
 type queued struct {
 	cell   uint32
 	peer   dataplane.Peer
-	length uint16 // at most MaxMTU
+	length uint16 // at most maxMTU
 }
 
 func newQueue(size, peers int) queue {

@@ -43,10 +43,10 @@ import (
 )
 
 const (
-	DefaultMTU         = 1472    // what an Ethernet of 1,500 bytes leaves for a payload
-	MaxMTU             = 65507   // the largest payload of a UDP datagram over IPv4
-	DefaultFrames      = 1024    // cells in each direction
-	DefaultSocketBytes = 4 << 20 // of each of the socket's two buffers
+	defaultMTU         = 1472    // what an Ethernet of 1,500 bytes leaves for a payload
+	maxMTU             = 65507   // the largest payload of a UDP datagram over IPv4
+	defaultFrames      = 1024    // cells in each direction
+	defaultSocketBytes = 4 << 20 // of each of the socket's two buffers
 
 	maxFrames   = 1 << 20
 	headerBytes = 28   // IPv4 without options, and UDP
@@ -59,10 +59,10 @@ const (
 type Config struct {
 	Listen netip.AddrPort   // may be 0.0.0.0 or ::; with port 0 the kernel chooses one
 	Peers  []netip.AddrPort // Peers[n] is Peer n; a zero one has no address until SetPeerAddr
-	MTU    int              // largest payload in bytes, at most MaxMTU; DefaultMTU by default
-	Frames int              // cells in each direction, a power of two; DefaultFrames by default
+	MTU    int              // largest payload in bytes, at most 65,507; 1,472 by default
+	Frames int              // cells in each direction, a power of two; 1,024 by default
 
-	// SocketBytes is the size of each socket buffer; DefaultSocketBytes by default. Info.Note says
+	// SocketBytes is the size of each socket buffer; 4 MiB by default. Info.Note says
 	// if the kernel gave less.
 	SocketBytes int
 
@@ -136,16 +136,16 @@ func Open(c Config) (*Port, error) {
 }
 
 func (c Config) withDefaults() (Config, error) {
-	c.MTU = cmp.Or(c.MTU, DefaultMTU)
-	c.Frames = cmp.Or(c.Frames, DefaultFrames)
-	c.SocketBytes = cmp.Or(c.SocketBytes, DefaultSocketBytes)
+	c.MTU = cmp.Or(c.MTU, defaultMTU)
+	c.Frames = cmp.Or(c.Frames, defaultFrames)
+	c.SocketBytes = cmp.Or(c.SocketBytes, defaultSocketBytes)
 	c.Listen = netip.AddrPortFrom(c.Listen.Addr().Unmap(), c.Listen.Port())
 	wrong := ""
 	switch {
 	case !c.Listen.IsValid():
 		wrong = "not an IP address: give one as 10.0.0.1:7000"
-	case c.MTU < 1 || c.MTU > MaxMTU:
-		wrong = fmt.Sprintf("MTU %d: give 1 to %d", c.MTU, MaxMTU)
+	case c.MTU < 1 || c.MTU > maxMTU:
+		wrong = fmt.Sprintf("MTU %d: give 1 to %d", c.MTU, maxMTU)
 	case c.Frames < 2*rxVector || c.Frames > maxFrames || c.Frames&(c.Frames-1) != 0:
 		wrong = fmt.Sprintf("%d frames: give a power of two from %d to %d", c.Frames, 2*rxVector,
 			maxFrames)

@@ -54,7 +54,7 @@ func openPair(t *testing.T) *porttest.Pair {
 	pair := &porttest.Pair{A: a, B: mustOpen(t, configB), AtoB: 1, BtoA: 0, Lossy: true,
 		Tails:    true,
 		Stranger: sendFrom(t, addrB)}
-	long := make([]byte, DefaultMTU+1)
+	long := make([]byte, defaultMTU+1)
 	pair.Malformed = func() error {
 		return unix.Sendto(a.fd, long, 0, &unix.SockaddrInet4{Port: int(addrB.Port()),
 			Addr: addrB.Addr().As4()})
@@ -77,7 +77,7 @@ func TestOpenSaysWhatToDo(t *testing.T) {
 		"foreign address": {Config{Listen: netip.MustParseAddrPort("192.0.2.1:7000")},
 			"ip addr lists"},
 		"no address":         {Config{}, "not an IP address"},
-		"MTU too large":      {Config{Listen: loop, MTU: MaxMTU + 1}, "give 1 to 65507"},
+		"MTU too large":      {Config{Listen: loop, MTU: maxMTU + 1}, "give 1 to 65507"},
 		"frames not a power": {Config{Listen: loop, Frames: 1000}, "power of two"},
 		"peer IPv6": {Config{Listen: loop,
 			Peers: []netip.AddrPort{netip.MustParseAddrPort("[::1]:7000")}}, "peer 0"},
@@ -164,7 +164,7 @@ func TestRefusedDatagram(t *testing.T) {
 		}
 		a.Flush()
 	}
-	if a.Counters().TxErrors != 5 || !a.queue.empty() || len(a.txFree) != DefaultFrames {
+	if a.Counters().TxErrors != 5 || !a.queue.empty() || len(a.txFree) != defaultFrames {
 		t.Errorf("TxErrors %d, left %d, free %d", a.Counters().TxErrors, len(a.queue.frames),
 			len(a.txFree))
 	}
@@ -231,7 +231,7 @@ func TestPeerIsGone(t *testing.T) {
 		t.Error("refusals were not counted")
 	}
 	p.Flush()
-	if !p.queue.empty() && len(p.txFree) == DefaultFrames {
+	if !p.queue.empty() && len(p.txFree) == defaultFrames {
 		t.Error("a queued frame's cell is free as well")
 	}
 }

@@ -67,11 +67,11 @@ func (n Node) Advertised() string {
 	return n.Address
 }
 
-// Advertised returns the IP address or host name of the endpoint, or "".
-func (e *Endpoint) Advertised() string { return Node{IP: e.IP, Address: e.Address}.Advertised() }
+// advertised returns the IP address or host name of the endpoint, or "".
+func (e *Endpoint) advertised() string { return Node{IP: e.IP, Address: e.Address}.Advertised() }
 
 // Listed reports whether the file has an address of the endpoint. A client needs none.
-func (e *Endpoint) Listed() bool { return !e.MAC.IsZero() || e.Advertised() != "" }
+func (e *Endpoint) Listed() bool { return !e.MAC.IsZero() || e.advertised() != "" }
 
 // BindAddr returns the address and the port of Bind. Each is zero if Bind does not have it.
 func (e *Endpoint) BindAddr() (netip.Addr, uint16) {

@@ -181,7 +181,7 @@ func (f *File) nameHosts(ends []Endpoint) error {
 func (f *File) shareMachine(a, b *Endpoint) bool {
 	return f.Transport == TransportMem || a.Host != "" && a.Host == b.Host ||
 		!a.MAC.IsZero() && a.MAC == b.MAC ||
-		a.Advertised() != "" && a.Advertised() == b.Advertised()
+		a.advertised() != "" && a.advertised() == b.advertised()
 }
 
 // merge records that endpoints i and j are on the same machine.
@@ -202,7 +202,7 @@ func (f *File) unnamedHost(e *Endpoint) string {
 	case !e.MAC.IsZero():
 		return e.MAC.String()
 	}
-	return cmp.Or(e.Advertised(), e.Key)
+	return cmp.Or(e.advertised(), e.Key)
 }
 
 // GroupMAC returns the multicast address of the group: locally administered, and most likely not

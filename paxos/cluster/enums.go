@@ -61,8 +61,8 @@ const (
 
 // The sizes of a UMEM cell in bytes.
 const (
-	SmallChunk = 2048
-	LargeChunk = 4096
+	smallChunk = 2048
+	largeChunk = 4096
 )
 
 // Casting refines Multicast. Without it, nodes of one process share a frame, and with Multicast

@@ -41,7 +41,7 @@ type File struct {
 	VLAN       uint16 // 0: untagged
 	UDPPort    uint16 `toml:"udp_port"` // of nodes without a Port
 	MTU        int    // largest payload of a frame in bytes; 0: the interface's
-	Chunk      int    // bytes of a UMEM cell, SmallChunk or LargeChunk
+	Chunk      int    // bytes of a UMEM cell, 2048 or 4096
 	Hugepages  Hugepages
 	BusyPoll   BusyPoll   `toml:"busy_poll"`
 	UDPSegment UDPSegment `toml:"udp_segment"`
@@ -147,7 +147,7 @@ func defaults() *File {
 		Mode:        ModeAuto,
 		EtherType:   0x88B5,
 		UDPPort:     7471,
-		Chunk:       SmallChunk,
+		Chunk:       smallChunk,
 		Hugepages:   HugepagesAuto,
 		BusyPoll:    BusyPollOff,
 		UDPSegment:  UDPSegmentAuto,

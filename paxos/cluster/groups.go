@@ -199,8 +199,8 @@ func (f *File) checkShared() error {
 			if f.Transport != TransportAFXDP {
 				queue = ""
 			}
-			if f.LinkLayer() == LinkUDP4 && e.Advertised() != "" {
-				port = hostPort(e.Advertised(), e.Port)
+			if f.LinkLayer() == LinkUDP4 && e.advertised() != "" {
+				port = hostPort(e.advertised(), e.Port)
 			}
 			for _, use := range []struct{ key, what string }{{"queue", queue}, {"port", port}} {
 				other, taken := users[use.what]

@@ -31,7 +31,7 @@ func (f *File) settings() []setting {
 		inRange("udp_port", f.UDPPort, 1, 0xFFFF, "for nodes without a port"),
 		inRange("mtu", f.MTU, paxos.MinMTU, 65507,
 			"bytes of payload in a frame, or 0 for what the interface takes").orZero(),
-		{"chunk", fmt.Sprint(f.Chunk), f.Chunk == SmallChunk || f.Chunk == LargeChunk,
+		{"chunk", fmt.Sprint(f.Chunk), f.Chunk == smallChunk || f.Chunk == largeChunk,
 			"2048, or 4096 for an MTU of more than 1500", "bytes of memory for a packet"},
 		oneOf("hugepages", f.Hugepages, "whether that memory is in hugepages",
 			HugepagesAuto, HugepagesOn, HugepagesOff),

@@ -87,7 +87,7 @@ func newLonePath(t *testing.T, change func(*Config)) *lonePath {
 	for _, node := range f.Nodes {
 		p.ports[node.ID] = &tracedPort{path: p, id: dataplane.Peer(node.ID)}
 		c := Config{File: f, Nodes: []uint16{node.ID}, Ports: []dataplane.Port{p.ports[node.ID]},
-			Ways: map[string]Way{}, MTU: fakeport.MTU, OneProgram: true, Now: p.now,
+			Ways: map[string]Way{}, MTU: fakeport.MTU, oneProgram: true, Now: p.now,
 			Draw: random.Uint64, WriteState: atOnce, Sizes: UsualSizes(), Memory: offHeap(t),
 			VoteDelay: spinVoteDelay, Notice: func(Notice) {},
 			Client:  &ClientSpec{Sessions: 1, Outstanding: 2, MaxValue: 64, Source: p},

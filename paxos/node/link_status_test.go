@@ -50,7 +50,7 @@ func newTrio(t *testing.T) *trio {
 	for i := range c.rigs {
 		r := &rig{t: t, ports: map[string]*fakeport.Port{}, now: 1e9}
 		cfg := Config{File: f, Nodes: []uint16{uint16(i + 1)}, Ways: map[string]Way{},
-			MTU: fakeport.MTU, OneProgram: true, Now: r.now, Draw: random.Uint64,
+			MTU: fakeport.MTU, oneProgram: true, Now: r.now, Draw: random.Uint64,
 			WriteState: atOnce, Sizes: UsualSizes(), Memory: offHeap(t), Notice: func(Notice) {},
 			State: func(id uint16) (*cluster.State, error) {
 				return cluster.OpenState(dir, f.Cluster, f.Group, id)

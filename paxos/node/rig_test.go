@@ -204,7 +204,7 @@ func openNode(t *testing.T, change func(f *cluster.File, c *Config)) *rig {
 	drawn := uint64(0)
 	c := Config{File: f, Nodes: []uint16{3, 4, 5, 6}, MTU: fakeport.MTU, Now: 1, Memory: offHeap(t),
 		Draw: func() uint64 { drawn++; return drawn }, WriteState: atOnce, Sizes: UsualSizes(),
-		Notice: func(Notice) {}, OneProgram: true,
+		Notice: func(Notice) {}, oneProgram: true,
 		State: func(id uint16) (*cluster.State, error) {
 			return cluster.OpenState(dir, f.Cluster, f.Group, id)
 		}}

@@ -45,7 +45,7 @@ func (n *Node) addAcceptor(c *Config, l *localNode, s *cluster.State) error {
 	if err == nil && r.noVoteReason == "" {
 		ac.Identity = n.incarnation
 		marked := true
-		if c.OneProgram && node.Identity == 0 && !node.Spare {
+		if c.oneProgram && node.Identity == 0 && !node.Spare {
 			marked, err = s.Marked()
 		}
 		if marked && err == nil {

@@ -43,7 +43,7 @@ func (n *Node) addLearner(c *Config, l *localNode, s *cluster.State) error {
 	lc.Patience = n.net.CoalesceDelay()
 	lc.Links = &n.links
 	lc.Pool = n.pool
-	lc.HoldLevel = c.HoldLevel
+	lc.HoldLevel = c.holdLevel
 	lc.Memory = c.Memory
 	var state State
 	if c.States != nil {

@@ -115,7 +115,7 @@ func (g *Guard) Finish(w *paxos.FrameWriter, buf []byte, from paxos.NodeID, to p
 		return w.Finish()
 	}
 	if g.Encrypts() {
-		return g.Encrypt(w, buf, buf[paxos.FrameHeaderSize:w.Len()], from, to)
+		return g.encrypt(w, buf, buf[paxos.FrameHeaderSize:w.Len()], from, to)
 	}
 	n := w.FinishSealed()
 	tag, number, covered := paxos.SealParts(buf)
@@ -123,9 +123,9 @@ func (g *Guard) Finish(w *paxos.FrameWriter, buf []byte, from paxos.NodeID, to p
 	return n
 }
 
-// Encrypt is Finish for a guard that Encrypts. It reads the frame's messages from plaintext, which
+// encrypt is Finish for a guard that Encrypts. It reads the frame's messages from plaintext, which
 // is their place in buf or lies outside buf.
-func (g *Guard) Encrypt(w *paxos.FrameWriter, buf, plaintext []byte, from paxos.NodeID,
+func (g *Guard) encrypt(w *paxos.FrameWriter, buf, plaintext []byte, from paxos.NodeID,
 	to paxos.NodeSet) int {
 	n := w.FinishSealed()
 	w.MarkEncrypted()

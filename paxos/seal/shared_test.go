@@ -102,7 +102,7 @@ func TestSharedPartsHaveNoncesOfTheirOwn(t *testing.T) {
 			w.Start(buf, paxos.FrameHeader{Sender: 1, Destination: 2, Stream: stream,
 				Number: number})
 			w.Append(&paxos.Message{Kind: paxos.KindSubmit, Data: zeros[wire.MessageHeaderSize:]})
-			note(buf[paxos.FrameHeaderSize:g.Encrypt(&w, buf, zeros, 1, 1<<2)])
+			note(buf[paxos.FrameHeaderSize:g.encrypt(&w, buf, zeros, 1, 1<<2)])
 		}
 	}
 }

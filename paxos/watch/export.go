@@ -21,7 +21,7 @@ import (
 // The HTTP paths of an Exporter.
 const (
 	MetricsPath = "/metrics" // for Prometheus
-	StatusPath  = "/status"  // the answers of all processes in JSON, for other Sources
+	statusPath  = "/status"  // the answers of all processes in JSON, for other Sources
 )
 
 // prefix begins the names of all metrics.
@@ -58,14 +58,14 @@ func (e *Exporter) Serve(ctx context.Context, address string, ready func(net.Add
 	return nil
 }
 
-// pages answers MetricsPath and StatusPath.
+// pages answers MetricsPath and statusPath.
 func (e *Exporter) pages() *http.ServeMux {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(e)
 	pages := http.NewServeMux()
 	pages.Handle(MetricsPath, promhttp.HandlerFor(registry,
 		promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}))
-	pages.HandleFunc(StatusPath, func(w http.ResponseWriter, r *http.Request) {
+	pages.HandleFunc(statusPath, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(e.sources.Ask(r.Context())) // fails if the client has gone
 	})

@@ -14,10 +14,10 @@ import (
 	"wirepaxos/paxos/control"
 )
 
-// What a Service answers besides MetricsPath and StatusPath: 200 and "ok", or 503 and the reasons.
+// What a Service answers besides MetricsPath and statusPath: 200 and "ok", or 503 and the reasons.
 const (
-	ReadyPath  = "/readyz"  // the process can serve: see control.Status.Unready
-	HealthPath = "/healthz" // it starts, or its loops answer; else a restart may help
+	readyPath  = "/readyz"  // the process can serve: see control.Status.Unready
+	healthPath = "/healthz" // it starts, or its loops answer; else a restart may help
 )
 
 // Service answers health checks and scrapes over HTTP for the process that it runs in. Until Attach
@@ -43,8 +43,8 @@ func Listen(address string) (*Service, error) {
 	s := &Service{name: fmt.Sprintf("%s:%d", host, l.Addr().(*net.TCPAddr).Port)}
 	s.sources = &Sources{timeout: timeout, found: map[string]*query{s.name: nil}, get: s.ask}
 	pages := NewExporter(s.sources, func(string, ...any) {}).pages()
-	pages.HandleFunc(ReadyPath, s.answerReady)
-	pages.HandleFunc(HealthPath, s.answerHealth)
+	pages.HandleFunc(readyPath, s.answerReady)
+	pages.HandleFunc(healthPath, s.answerHealth)
 	s.server = newServer(pages)
 	go s.server.Serve(connlimit.ForOperators(l)) // until Close
 	return s, nil

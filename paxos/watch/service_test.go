@@ -17,7 +17,7 @@ func TestServiceThroughItsLife(t *testing.T) {
 	}
 	defer s.Close()
 	expect := func(when, health, ready string) {
-		for path, want := range map[string]string{HealthPath: health, ReadyPath: ready} {
+		for path, want := range map[string]string{healthPath: health, readyPath: ready} {
 			w := httptest.NewRecorder()
 			s.server.Handler.ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 			got := fmt.Sprint(w.Code, " ", w.Body)

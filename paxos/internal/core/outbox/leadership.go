@@ -33,11 +33,10 @@ const (
 	CauseRecovery // no acceptor sent a reported value for For
 	CauseMembers  // other acceptors vote, and have not promised its ballot
 
-	NumCauses // the causes above, which LeadershipCauses counts
-
 	// Learner Node has delivered more than this proposer proposed, or its quorum remembers.
-	CauseForgotten = NumCauses
-	AllCauses      = CauseForgotten + 1
+	CauseForgotten
+
+	AllCauses
 )
 
 var causeNames = [AllCauses]string{
