@@ -179,26 +179,26 @@ func (a *Acceptor) Step(now Time, in []Message, out *Outbox) {
 	for i := range in {
 		m := &in[i]
 		switch m.Kind {
-		case KindAccept:
+		case wire.KindAccept:
 			a.onAccept(now, m, out)
-		case KindPrepare:
+		case wire.KindPrepare:
 			a.onPrepare(now, m, out)
-		case KindHeartbeat:
+		case wire.KindHeartbeat:
 			a.onHeartbeat(now, m, out)
-		case KindProbe:
+		case wire.KindProbe:
 			a.onPreVote(now, m, out)
-		case KindRepeat:
+		case wire.KindRepeat:
 			a.onRepeat(m, out)
-		case KindMembers:
+		case wire.KindMembers:
 			a.onMembers(m, out)
-		case KindRead:
+		case wire.KindRead:
 			a.onRead(now, m)
-		case KindRecall:
+		case wire.KindRecall:
 			a.onRecall(m, out)
-		case KindHi:
+		case wire.KindHi:
 			a.onHi(now, m, out)
-		case KindDelete:
-			if m.Flags&FlagClient == 0 {
+		case wire.KindDelete:
+			if m.Flags&wire.FlagClient == 0 {
 				a.leases.Remove(m.From, m.FromIncarnation)
 			}
 		}
@@ -247,11 +247,11 @@ func (a *Acceptor) onAccept(now Time, m *Message, out *Outbox) {
 		return
 	case m.Instance-a.low > a.mask:
 		a.Counters.OutOfWindow++
-		a.refuse(m, ReasonOutOfWindow, out)
+		a.refuse(m, wire.ReasonOutOfWindow, out)
 		return
 	case ring.RecordSize(int(m.Total)) > a.largest, a.fragments.Disabled() && !wire.IsWhole(m):
 		a.Counters.TooLarge++
-		a.refuse(m, ReasonTooLarge, out)
+		a.refuse(m, wire.ReasonTooLarge, out)
 		return
 	}
 	if !wire.IsWhole(m) {
@@ -274,7 +274,7 @@ func (a *Acceptor) onFragment(now Time, m *Message, out *Outbox) {
 			a.Counters.Conflicts++
 			value := *m
 			value.Offset = 0
-			a.refuse(&value, ReasonConflict, out)
+			a.refuse(&value, wire.ReasonConflict, out)
 			return
 		}
 		a.Counters.Again++
@@ -297,7 +297,7 @@ func (a *Acceptor) accept(m *Message, out *Outbox) {
 	if a.wal.durable && !a.logFits(len(m.Data), m.Instance == a.low, out) {
 		return
 	}
-	if reason := a.store(m, out); reason != ReasonNone {
+	if reason := a.store(m, out); reason != wire.ReasonNone {
 		a.refuse(m, reason, out)
 		return
 	}
@@ -333,18 +333,18 @@ func (a *Acceptor) preempt(m *Message, out *Outbox) {
 	if m.Offset > 0 {
 		return
 	}
-	p := out.Send(KindPreempted, m.From)
+	p := out.Send(wire.KindPreempted, m.From)
 	p.Ballot = m.Ballot
 	p.Promised = max(a.promised, m.Ballot)
 	p.Instance = m.Instance
 }
 
 // refuse refuses m for any other reason. Only the first fragment of a value is answered.
-func (a *Acceptor) refuse(m *Message, reason Reason, out *Outbox) {
+func (a *Acceptor) refuse(m *Message, reason wire.Reason, out *Outbox) {
 	if m.Offset > 0 {
 		return
 	}
-	r := out.Send(KindRefused, m.From)
+	r := out.Send(wire.KindRefused, m.From)
 	r.Ballot = m.Ballot
 	r.Instance = m.Instance
 	r.Reason = reason
@@ -356,7 +356,7 @@ func (a *Acceptor) refuse(m *Message, reason Reason, out *Outbox) {
 // change.
 func (a *Acceptor) refuseToVote(m *Message, out *Outbox) {
 	a.Counters.Silent++
-	a.refuse(m, ReasonAmnesia, out)
+	a.refuse(m, wire.ReasonAmnesia, out)
 }
 
 // slot returns what is stored for an instance of the window, or nil.
@@ -409,7 +409,7 @@ const maxRange = 1 << 31
 
 func newVoteRanges(mtu int, aggregate bool) voteRanges {
 	return voteRanges{ranges: make([]wire.AcceptedRange, 0,
-		wire.Capacity(KindAccepted, mtu)/wire.AcceptedEntrySize), single: !aggregate}
+		wire.Capacity(wire.KindAccepted, mtu)/wire.AcceptedEntrySize), single: !aggregate}
 }
 
 // add adds the vote for an instance. It first flushes the pending votes if they have another
@@ -462,6 +462,6 @@ func (v *voteRanges) flush(a *Acceptor, out *Outbox) {
 }
 
 func (v *voteRanges) send(to NodeID, list []byte, out *Outbox) {
-	m := outbox.SendAfter(out, KindAccepted, to)
+	m := outbox.SendAfter(out, wire.KindAccepted, to)
 	m.Ballot, m.Data = v.ballot, list
 }

@@ -42,7 +42,8 @@ func (a *Acceptor) onPrepare(now Time, m *Message, out *Outbox) {
 		a.promised, a.promisedTo = m.Ballot, m.FromIncarnation
 		if a.wal.durable {
 			outbox.Log(out,
-				Record{Kind: RecordPromise, Ballot: m.Ballot, Incarnation: m.FromIncarnation})
+				Record{Kind: outbox.RecordPromise, Ballot: m.Ballot,
+					Incarnation: m.FromIncarnation})
 		}
 	}
 	a.doubt.prepared = m.Ballot
@@ -65,11 +66,11 @@ func (a *Acceptor) onPrepare(now Time, m *Message, out *Outbox) {
 // higher: what lies between is chosen, delivered and trimmed, as the page's Low says.
 func (a *Acceptor) promisePage(now Time, m *Message, from Instance, out *Outbox) (next Instance,
 	last bool) {
-	list := out.Bytes(wire.Capacity(KindPromise, a.cfg.MTU))
+	list := out.Bytes(wire.Capacity(wire.KindPromise, a.cfg.MTU))
 	if list == nil {
 		return from, false
 	}
-	p := outbox.SendAfter(out, KindPromise, m.From)
+	p := outbox.SendAfter(out, wire.KindPromise, m.From)
 	n := 0
 	for next = from; next < a.high && n+wire.PromiseEntrySize <= len(list); next++ {
 		if s := a.slot(next); s != nil {
@@ -82,7 +83,7 @@ func (a *Acceptor) promisePage(now Time, m *Message, from Instance, out *Outbox)
 	p.Flags = a.rollback.startFlag | a.doubt.flags
 	if next >= a.high {
 		last = true
-		p.Flags |= FlagLast
+		p.Flags |= wire.FlagLast
 	}
 	p.Ballot = m.Ballot
 	p.Instance = from
@@ -106,7 +107,7 @@ func (a *Acceptor) onRepeat(m *Message, out *Outbox) {
 	}
 	from := max(m.Instance, a.low)
 	until := min(m.Until, a.high, from+repair.MaxScanned)
-	if m.Flags&FlagValues == 0 { // the learner has turned to another acceptor
+	if m.Flags&wire.FlagValues == 0 { // the learner has turned to another acceptor
 		a.pending = slices.DeleteFunc(a.pending,
 			func(o pendingRepeat) bool { return o.to == m.From })
 	} else if a.cfg.Links.Of(uint16(m.From)).Window > 0 {
@@ -126,7 +127,7 @@ func (a *Acceptor) onRepeat(m *Message, out *Outbox) {
 		if s == nil {
 			continue
 		}
-		if m.Flags&FlagValues == 0 {
+		if m.Flags&wire.FlagValues == 0 {
 			a.Counters.Repeated++
 			a.votes.add(a, m.From, s.ballot, i, out)
 			continue
@@ -188,7 +189,7 @@ type repeats struct {
 // false, and sends nothing, if the value would exceed repeatFrames. The first value of a step is
 // always sent, however large, or it could never be repaired.
 func (a *Acceptor) sendStored(to NodeID, i Instance, s *acceptorSlot, out *Outbox) bool {
-	n := wire.FrameCount(KindStored, a.cfg.MTU, int(s.length))
+	n := wire.FrameCount(wire.KindStored, a.cfg.MTU, int(s.length))
 	if a.repeated.frames > 0 && a.repeated.frames+n > repeatFrames {
 		return false
 	}
@@ -196,7 +197,7 @@ func (a *Acceptor) sendStored(to NodeID, i Instance, s *acceptorSlot, out *Outbo
 	value, size := a.values.Get(s.at, s.length), wire.FragmentSize(int(s.length), n)
 	for k, first := 0, wire.FirstFragment(n, a.Counters.Repeated); k < n; k++ {
 		at := (first + k) % n * size
-		r := outbox.SendAfter(out, KindStored, to)
+		r := outbox.SendAfter(out, wire.KindStored, to)
 		r.Ballot = s.ballot
 		r.Instance = i
 		r.Low = a.low
@@ -209,14 +210,14 @@ func (a *Acceptor) sendStored(to NodeID, i Instance, s *acceptorSlot, out *Outbo
 
 // onHi registers a learner or renews its registration. Learners repeat it until they get the OK.
 func (a *Acceptor) onHi(now Time, m *Message, out *Outbox) {
-	if a.learner.Of(m.From) < 0 || m.Flags&FlagClient != 0 {
+	if a.learner.Of(m.From) < 0 || m.Flags&wire.FlagClient != 0 {
 		return
 	}
 	challenge := a.leases.Renew(now, m, out)
-	if m.Flags&FlagUpdate != 0 && challenge == 0 {
+	if m.Flags&wire.FlagUpdate != 0 && challenge == 0 {
 		return // a progress report for the leader on this node
 	}
-	ok := out.Send(KindOK, m.From)
+	ok := out.Send(wire.KindOK, m.From)
 	ok.Low = a.low
 	ok.High = a.high
 	ok.Question = challenge

@@ -49,7 +49,7 @@ func (a *Acceptor) mayHaveOutbid(m *Message) bool {
 	if *stale == 0 {
 		*stale = m.Ballot
 	}
-	if m.Kind == KindPrepare {
+	if m.Kind == wire.KindPrepare {
 		return m.Ballot <= *stale
 	}
 	return m.Ballot != a.doubt.prepared
@@ -59,7 +59,7 @@ func (a *Acceptor) mayHaveOutbid(m *Message) bool {
 // lost votes no longer matter once that much is trimmed (E3).
 func (a *Acceptor) settleDoubt(m *Message) {
 	d := &a.doubt
-	if m.Ballot > d.ballot && m.Flags&FlagTail == 0 { // else High is not the end
+	if m.Ballot > d.ballot && m.Flags&wire.FlagTail == 0 { // else High is not the end
 		d.ballot, d.until = m.Ballot, m.High
 	}
 	if d.ballot != 0 && a.low >= d.until {

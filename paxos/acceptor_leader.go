@@ -70,7 +70,7 @@ func (a *Acceptor) onHeartbeat(now Time, m *Message, out *Outbox) {
 	if a.Doubts() {
 		a.settleDoubt(m)
 	}
-	h := outbox.SendAfter(out, KindHeard, m.From)
+	h := outbox.SendAfter(out, wire.KindHeard, m.From)
 	h.Ballot = m.Ballot
 	h.Sent = m.Sent
 	h.Flags = wire.FlagIdle
@@ -89,7 +89,7 @@ func (a *Acceptor) onPreVote(now Time, m *Message, out *Outbox) {
 	}
 	a.tellMembers(m, out)
 	a.Counters.Probes++
-	p := outbox.SendAfter(out, KindProbed, m.From)
+	p := outbox.SendAfter(out, wire.KindProbed, m.From)
 	p.Ballot, p.Promised = a.heard.leader, a.promised
 	p.Sent, p.Age = m.Sent, a.HeardFor(now)
 	if h := &a.heard; h.candidate != 0 {
@@ -107,7 +107,7 @@ func (a *Acceptor) wakeLeader(now Time, out *Outbox) Time {
 	if h.due == 0 {
 		h.due = now + group.FarPTO(a.cfg.Links, h.leader.Proposer())
 	}
-	m := outbox.SendAfter(out, KindHeard, h.leader.Proposer())
+	m := outbox.SendAfter(out, wire.KindHeard, h.leader.Proposer())
 	m.Ballot, m.Flags = h.leader, wire.FlagWake
 	wire.SetAcceptorIdentity(m, a.cfg.Identity)
 	return max(0, now-h.due)
@@ -150,7 +150,7 @@ func (a *Acceptor) logClock(now Time, out *Outbox) bool {
 	}
 	wire.Put2(b, uint64(a.clock.Ballot), uint64(a.clock.Read(now)))
 	outbox.Log(out,
-		Record{Kind: RecordClock, Ballot: a.promised, Incarnation: a.promisedTo, Data: b})
+		Record{Kind: outbox.RecordClock, Ballot: a.promised, Incarnation: a.promisedTo, Data: b})
 	a.wal.clockLogged = now
 	return true
 }

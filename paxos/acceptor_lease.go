@@ -75,7 +75,7 @@ func (a *Acceptor) answerReads(out *Outbox) {
 			continue
 		}
 		a.readers.asked &^= wire.SetOf(id)
-		m := out.Send(KindReadMark, id)
+		m := out.Send(wire.KindReadMark, id)
 		m.High, m.Flags = a.high, a.rollback.startFlag|a.doubt.flags
 		wire.SetReadID(m, a.readers.tokens[id])
 	}

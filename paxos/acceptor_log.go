@@ -43,9 +43,6 @@ type walState struct {
 	rewriteLess int      // a step rewrites this much less than rewriteBytes
 }
 
-// LargestBatch returns the length of the largest value that an acceptor of such a cluster stores.
-func LargestBatch(mtu, maxValue int) int { return wire.LargestBatch(mtu, maxValue) }
-
 // logFits reports whether the WAL has space for a record with n bytes of data.
 func (a *Acceptor) logFits(n int, mayUseReserve bool, out *Outbox) bool {
 	reserve := a.wal.reserve
@@ -62,10 +59,10 @@ func (a *Acceptor) logFits(n int, mayUseReserve bool, out *Outbox) bool {
 // logAgain logs a new vote for a stored value. It omits the value, unless a running rewrite has yet
 // to reach the instance: the WAL will then free the record that holds the value.
 func (a *Acceptor) logAgain(m *Message, s *acceptorSlot, out *Outbox) {
-	r := Record{Kind: RecordAgain, Ballot: m.Ballot, Incarnation: m.FromIncarnation,
+	r := Record{Kind: outbox.RecordAgain, Ballot: m.Ballot, Incarnation: m.FromIncarnation,
 		Instance: m.Instance}
 	if a.wal.rewriting && m.Instance >= a.wal.rewriteNext {
-		r.Kind, r.Data = RecordAccept, a.values.Get(s.at, s.length)
+		r.Kind, r.Data = outbox.RecordAccept, a.values.Get(s.at, s.length)
 	}
 	outbox.Log(out, r)
 }
@@ -101,7 +98,7 @@ func (a *Acceptor) Replay(r *Record) error {
 			"raise it to what it was", r.Instance, r.Instance-a.low, a.cfg.Window)
 	}
 	s := &a.slots[r.Instance&a.mask]
-	if r.Kind == RecordAgain {
+	if r.Kind == outbox.RecordAgain {
 		if s.ballot == 0 || s.instance != r.Instance {
 			return fmt.Errorf("the log has a vote in instance %d without its value", r.Instance)
 		}
@@ -160,7 +157,7 @@ func (a *Acceptor) rewrite(out *Outbox) {
 		if !a.logFits(int(s.length), true, out) {
 			break
 		}
-		r := Record{Kind: RecordAccept, Ballot: s.ballot, Instance: i,
+		r := Record{Kind: outbox.RecordAccept, Ballot: s.ballot, Instance: i,
 			Data: a.values.Get(s.at, s.length)}
 		if s.ballot == a.promised {
 			r.Incarnation = a.promisedTo

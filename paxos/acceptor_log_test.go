@@ -77,10 +77,10 @@ func (d *durable) same(t *testing.T, a *Acceptor) {
 // randomAccept returns an Accept of a ballot near the promised one. A ballot has one value for an
 // instance.
 func (d *durable) randomAccept(r *rand.Rand) Message {
-	b := MakeBallot(max(1, d.promised.Round())+r.Uint64N(2), 4)
+	b := wire.MakeBallot(max(1, d.promised.Round())+r.Uint64N(2), 4)
 	i := d.low + Instance(r.Uint64N(40))
 	value := bytes.Repeat([]byte{byte(b.Round() / 8), byte(i)}, 10+int(i)%80)
-	return Message{Kind: KindAccept, From: 4, FromIncarnation: 9, FromSeat: 1, Ballot: b,
+	return Message{Kind: wire.KindAccept, From: 4, FromIncarnation: 9, FromSeat: 1, Ballot: b,
 		Instance: i, Low: d.low, Total: uint32(len(value)), Data: value}
 }
 
@@ -94,10 +94,10 @@ func TestAcceptorComesBackFromItsLog(t *testing.T) {
 		m := d.randomAccept(r)
 		switch r.IntN(20) {
 		case 0:
-			m = Message{Kind: KindPrepare, From: 4, FromIncarnation: 9, FromSeat: 1,
+			m = Message{Kind: wire.KindPrepare, From: 4, FromIncarnation: 9, FromSeat: 1,
 				Ballot: m.Ballot + 1<<16}
 		case 1:
-			m = Message{Kind: KindHeartbeat, From: 4, Ballot: d.promised, FromIncarnation: 9,
+			m = Message{Kind: wire.KindHeartbeat, From: 4, Ballot: d.promised, FromIncarnation: 9,
 				FromSeat: 1, Low: d.low + Instance(r.Uint64N(20))}
 		}
 		d.step(r.IntN(1<<15), m)
@@ -124,12 +124,12 @@ func TestAcceptorComesBackFromItsLog(t *testing.T) {
 func TestRewriteKeepsToItsShare(t *testing.T) {
 	d := newDurable()
 	for i := range Instance(6) {
-		d.step(1<<20, Message{Kind: KindAccept, From: 4, FromIncarnation: 9, FromSeat: 1,
-			Ballot: MakeBallot(1, 4), Instance: i, Total: 3, Data: []byte("abc")})
+		d.step(1<<20, Message{Kind: wire.KindAccept, From: 4, FromIncarnation: 9, FromSeat: 1,
+			Ballot: wire.MakeBallot(1, 4), Instance: i, Total: 3, Data: []byte("abc")})
 	}
 	d.Rewrite()
 	for _, c := range []struct{ share, records int }{
-		{-5, 0}, {1, 1}, {2 * LogSize(3), 2}, {1 << 30, 3},
+		{-5, 0}, {1, 1}, {2 * outbox.LogSize(3), 2}, {1 << 30, 3},
 	} {
 		before := len(d.records)
 		d.LimitRewrite(c.share)
@@ -144,9 +144,9 @@ func TestRewriteKeepsToItsShare(t *testing.T) {
 // the instance at the low watermark.
 func TestFullLogIsALostMessage(t *testing.T) {
 	d := newDurable()
-	b := MakeBallot(1, 4)
+	b := wire.MakeBallot(1, 4)
 	accept := func(i Instance) Message {
-		return Message{Kind: KindAccept, From: 4, FromIncarnation: 9, FromSeat: 1, Ballot: b,
+		return Message{Kind: wire.KindAccept, From: 4, FromIncarnation: 9, FromSeat: 1, Ballot: b,
 			Instance: i, Total: 3, Data: []byte("abc")}
 	}
 	for _, c := range []struct {
@@ -155,13 +155,13 @@ func TestFullLogIsALostMessage(t *testing.T) {
 		m     Message
 		taken bool
 	}{
-		{"a promise without room", RecordOverhead - 1,
-			Message{Kind: KindPrepare, From: 4, Ballot: b}, false},
-		{"a vote in the reserve", d.wal.reserve + LogSize(3) - 1, accept(1), false},
-		{"the low instance without room", LogSize(3) - 1, accept(0), false},
-		{"the low instance in the reserve", LogSize(3), accept(0), true},
-		{"a vote beside the reserve", d.wal.reserve + LogSize(3), accept(1), true},
-		{"a promise in the reserve", RecordOverhead, Message{Kind: KindPrepare, From: 4,
+		{"a promise without room", outbox.RecordOverhead - 1,
+			Message{Kind: wire.KindPrepare, From: 4, Ballot: b}, false},
+		{"a vote in the reserve", d.wal.reserve + outbox.LogSize(3) - 1, accept(1), false},
+		{"the low instance without room", outbox.LogSize(3) - 1, accept(0), false},
+		{"the low instance in the reserve", outbox.LogSize(3), accept(0), true},
+		{"a vote beside the reserve", d.wal.reserve + outbox.LogSize(3), accept(1), true},
+		{"a promise in the reserve", outbox.RecordOverhead, Message{Kind: wire.KindPrepare, From: 4,
 			Ballot: b + 1<<16}, true},
 	} {
 		full := d.Counters.LogFull
@@ -181,12 +181,12 @@ func TestFullLogIsALostMessage(t *testing.T) {
 // one without its bytes.
 func TestLogHasEachVoteOnce(t *testing.T) {
 	d := newDurable()
-	accept := Message{Kind: KindAccept, From: 4, FromIncarnation: 9, FromSeat: 1,
-		Ballot: MakeBallot(1, 4), Total: 3, Data: []byte("abc")}
+	accept := Message{Kind: wire.KindAccept, From: 4, FromIncarnation: 9, FromSeat: 1,
+		Ballot: wire.MakeBallot(1, 4), Total: 3, Data: []byte("abc")}
 	d.step(1<<20, accept)
 	d.step(1<<20, accept)
-	accept.Ballot = MakeBallot(2, 4)
-	prepare := Message{Kind: KindPrepare, From: 4, FromIncarnation: 9, FromSeat: 1,
+	accept.Ballot = wire.MakeBallot(2, 4)
+	prepare := Message{Kind: wire.KindPrepare, From: 4, FromIncarnation: 9, FromSeat: 1,
 		Ballot: accept.Ballot}
 	d.step(1<<20, prepare, prepare)
 	d.step(1<<20, accept)
@@ -194,7 +194,8 @@ func TestLogHasEachVoteOnce(t *testing.T) {
 	for _, r := range d.records {
 		kinds = append(kinds, r.Kind)
 	}
-	if !slices.Equal(kinds, []RecordKind{RecordAccept, RecordPromise, RecordAgain}) {
+	if !slices.Equal(kinds, []RecordKind{outbox.RecordAccept, outbox.RecordPromise,
+		outbox.RecordAgain}) {
 		t.Errorf("the log has %v", d.records)
 	}
 }
@@ -203,8 +204,8 @@ func TestLogHasEachVoteOnce(t *testing.T) {
 func TestRestartedAcceptorTellsLearners(t *testing.T) {
 	d := newDurable()
 	d.Acceptor = d.restart(t, nil)
-	d.step(1<<20, Message{Kind: KindAccept, From: 4, FromIncarnation: 9, FromSeat: 1,
-		Ballot: MakeBallot(1, 4)})
+	d.step(1<<20, Message{Kind: wire.KindAccept, From: 4, FromIncarnation: 9, FromSeat: 1,
+		Ballot: wire.MakeBallot(1, 4)})
 	if !slices.ContainsFunc(d.out.After, func(m Message) bool { return m.To == 5 }) {
 		t.Errorf("learner 5 is not told: %v", d.out.After)
 	}
@@ -213,18 +214,18 @@ func TestRestartedAcceptorTellsLearners(t *testing.T) {
 // A log that holds more than the acceptor may is refused with what to change.
 func TestLogOfAnotherConfiguration(t *testing.T) {
 	d := newDurable()
-	far := Record{Kind: RecordAccept, Ballot: 1, Instance: 64}
+	far := Record{Kind: outbox.RecordAccept, Ballot: 1, Instance: 64}
 	if err := d.Replay(&far); err == nil {
 		t.Error("an instance beyond the window was taken")
 	}
-	large := Record{Kind: RecordAccept, Ballot: 1, Data: make([]byte, 40_000)}
+	large := Record{Kind: outbox.RecordAccept, Ballot: 1, Data: make([]byte, 40_000)}
 	if err := d.Replay(&large); err != nil {
 		t.Fatal(err)
 	}
 	if large.Instance = 1; d.Replay(&large) == nil {
 		t.Error("more than value_bytes was taken")
 	}
-	if d.Replay(&Record{Kind: RecordAgain, Ballot: 2, Instance: 5}) == nil {
+	if d.Replay(&Record{Kind: outbox.RecordAgain, Ballot: 2, Instance: 5}) == nil {
 		t.Error("a vote without its value was taken")
 	}
 }
@@ -244,7 +245,7 @@ func TestRestartedBeforeTheFirstPromise(t *testing.T) {
 func TestNewcomerTakesItsSeatAfterARestart(t *testing.T) {
 	d := newDurable()
 	next, _ := wire.ApplyChange(&d.members,
-		&Change{Epoch: FirstEpoch + 1, Out: 1, In: 1, Identity: 7}, 0, 8)
+		&wire.Change{Epoch: FirstEpoch + 1, Out: 1, In: 1, Identity: 7}, 0, 8)
 	told := NewOutbox()
 	outbox.SendMembers(&next, d.cfg.ID, told)
 	for _, c := range []struct {
@@ -266,14 +267,14 @@ func TestNewcomerTakesItsSeatAfterARestart(t *testing.T) {
 func TestEndOfAChangeIsLogged(t *testing.T) {
 	d := newDurable()
 	next, ok := wire.ApplyChange(&d.members,
-		&Change{Epoch: FirstEpoch + 1, Out: 3, In: 3, Identity: 7}, 0, 8)
+		&wire.Change{Epoch: FirstEpoch + 1, Out: 3, In: 3, Identity: 7}, 0, 8)
 	if !ok {
 		t.Fatal("no change")
 	}
 	told := NewOutbox()
 	outbox.SendMembers(&next, d.cfg.ID, told)
-	beat := Message{Kind: KindHeartbeat, From: 4, FromIncarnation: 9, Ballot: MakeBallot(1, 4),
-		Low: next.From, Epoch: next.Epoch}
+	beat := Message{Kind: wire.KindHeartbeat, From: 4, FromIncarnation: 9,
+		Ballot: wire.MakeBallot(1, 4), Low: next.From, Epoch: next.Epoch}
 	d.clock.Ballot = beat.Ballot // the log has it
 	d.step(1<<20, told.Now...)
 	if d.members.Epoch != next.Epoch || len(d.out.Log) != 1 {

@@ -69,7 +69,7 @@ func (a *Acceptor) saveMembers(out *Outbox) bool {
 
 // membersRecord is the maximum data length of a RecordMembers: the join epoch in 8 bytes, the
 // membership, and the identity.
-const membersRecord = 16 + MembershipBytes
+const membersRecord = 16 + wire.MembershipBytes
 
 // logMembers logs join epoch, identity and membership. It reports false if the WAL or the outbox is
 // full.
@@ -84,8 +84,8 @@ func (a *Acceptor) logMembers(out *Outbox) bool {
 	wire.PutPair(b, uint32(a.joinEpoch), 0)
 	n := 8 + a.members.Encode(b[8:])
 	binary.LittleEndian.PutUint64(b[n:], uint64(a.cfg.Identity))
-	outbox.Log(out, Record{Kind: RecordMembers, Ballot: a.promised, Incarnation: a.promisedTo,
-		Data: b[:n+8]})
+	outbox.Log(out, Record{Kind: outbox.RecordMembers, Ballot: a.promised,
+		Incarnation: a.promisedTo, Data: b[:n+8]})
 	return true
 }
 
@@ -97,7 +97,7 @@ func (a *Acceptor) tellMembers(m *Message, out *Outbox) {
 }
 
 func (a *Acceptor) tellTrimmed(to NodeID, out *Outbox) {
-	m := out.Send(KindTrimmed, to)
+	m := out.Send(wire.KindTrimmed, to)
 	m.Low, m.Epoch = a.low, a.members.Epoch
 }
 

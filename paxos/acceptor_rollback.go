@@ -82,9 +82,9 @@ func (a *Acceptor) checkRollback(now Time, in []Message, out *Outbox) bool {
 	}
 	for i := range in {
 		switch m := &in[i]; m.Kind {
-		case KindWord:
+		case wire.KindWord:
 			a.onWord(now, m)
-		case KindMembers: // the members in its WAL may be gone for good
+		case wire.KindMembers: // the members in its WAL may be gone for good
 			if next, ok := wire.MembershipIn(m); ok {
 				r.follow(&next)
 			}
@@ -103,7 +103,7 @@ func (a *Acceptor) checkRollback(now Time, in []Message, out *Outbox) bool {
 		return true
 	}
 	for i := range in {
-		if in[i].Kind == KindRecall {
+		if in[i].Kind == wire.KindRecall {
 			a.onRecall(&in[i], out)
 		}
 	}
@@ -123,7 +123,7 @@ func (r *rollbackCheck) ask(now Time, out *Outbox) {
 		r.next = now + recallRetries*r.retry
 	}
 	for rest := r.waits; rest != 0; rest &= rest - 1 {
-		out.Send(KindRecall, rest.Least()).Flags = wire.FlagRecorded
+		out.Send(wire.KindRecall, rest.Least()).Flags = wire.FlagRecorded
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/ring"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // An acceptor stores one value per instance of its window, in a ring whose size is configured
@@ -22,14 +23,14 @@ import (
 
 // store makes m's value the accepted one of its instance. If it returns anything but ReasonNone,
 // nothing has changed, and the acceptor must not vote (P4).
-func (a *Acceptor) store(m *Message, out *Outbox) Reason {
+func (a *Acceptor) store(m *Message, out *Outbox) wire.Reason {
 	s := &a.slots[m.Instance&a.mask]
 	again := s.instance == m.Instance && s.ballot != 0
 	if again {
 		same := bytes.Equal(a.values.Get(s.at, s.length), m.Data)
 		if m.Ballot == s.ballot && !same {
 			a.Counters.Conflicts++
-			return ReasonConflict
+			return wire.ReasonConflict
 		}
 		if same { // a retry, or a later leader proposes the value that it found here
 			if m.Ballot != s.ballot {
@@ -39,22 +40,23 @@ func (a *Acceptor) store(m *Message, out *Outbox) Reason {
 				}
 			}
 			a.Counters.Again++
-			return ReasonNone
+			return wire.ReasonNone
 		}
 	}
 	if !a.fits(m.Instance, len(m.Data)) {
 		a.full = true
 		a.fullAtLow = a.fullAtLow || m.Instance == a.low
 		a.Counters.StoreFull++
-		return ReasonStoreFull
+		return wire.ReasonStoreFull
 	}
 	a.keep(s, m)
 	if a.wal.durable {
-		outbox.Log(out, Record{Kind: RecordAccept, Ballot: m.Ballot, Incarnation: m.FromIncarnation,
-			Instance: m.Instance, Data: a.values.Get(s.at, s.length)})
+		outbox.Log(out, Record{Kind: outbox.RecordAccept, Ballot: m.Ballot,
+			Incarnation: m.FromIncarnation, Instance: m.Instance,
+			Data: a.values.Get(s.at, s.length)})
 	}
 	a.Counters.Accepts++
-	return ReasonNone
+	return wire.ReasonNone
 }
 
 // keep stores m's value in the slot of its instance.

@@ -1,13 +1,17 @@
 package paxos
 
-import "testing"
+import (
+	"testing"
+
+	"wirepaxos/paxos/internal/core/wire"
+)
 
 // onAccept refuses these Accepts. If it ever let one through, the acceptor would stop rather than
 // vote.
 func TestAcceptorChecksItsVote(t *testing.T) {
-	promised := MakeBallot(2, 4)
+	promised := wire.MakeBallot(2, 4)
 	for name, m := range map[string]Message{
-		"below the promise": {Ballot: MakeBallot(1, 4), Instance: 4},
+		"below the promise": {Ballot: wire.MakeBallot(1, 4), Instance: 4},
 		"below the window":  {Ballot: promised, Instance: 3},
 		"beyond the window": {Ballot: promised, Instance: 4 + 16},
 	} {

@@ -1,6 +1,10 @@
 package paxos
 
-import "fmt"
+import (
+	"fmt"
+
+	"wirepaxos/paxos/internal/core/wire"
+)
 
 // The bench's client: four sessions on one node, each value sent to every proposer and again until
 // a learner answers.
@@ -36,7 +40,7 @@ func numberOf(c ClientID, sequence uint64) uint64 {
 
 func (b *bench) client(in []Message) {
 	for _, m := range in {
-		if m.Kind == KindSession {
+		if m.Kind == wire.KindSession {
 			reopened := b.opened[m.Client] != 0 && b.opened[m.Client] != m.Generation
 			if m.Status != StatusOpened || reopened {
 				b.fatalf("session %d: %v in generation %d, was %d", m.Client, m.Status,
@@ -44,7 +48,7 @@ func (b *bench) client(in []Message) {
 			}
 			b.opened[m.Client] = m.Generation
 		}
-		if m.Kind != KindReply {
+		if m.Kind != wire.KindReply {
 			continue
 		}
 		for r, rest, ok := NextReplyRange(m.Data); ok; r, rest, ok = NextReplyRange(rest) {
@@ -79,7 +83,7 @@ func (b *bench) put(v *Value) {
 	PutValue(buf, 0, v)
 	for _, id := range b.members.Proposers {
 		if len(v.Data) <= MaxValue(benchMTU) {
-			b.send(benchClient, &Message{Kind: KindSubmit, To: id, Data: buf})
+			b.send(benchClient, &Message{Kind: wire.KindSubmit, To: id, Data: buf})
 			continue
 		}
 		b.parts.Reset()
@@ -92,7 +96,8 @@ func (b *bench) put(v *Value) {
 
 func (b *bench) registerClient() {
 	for _, id := range b.members.Learners {
-		b.send(benchClient, &Message{Kind: KindHi, Flags: FlagClient, To: id, LeaseMs: 600_000})
+		b.send(benchClient, &Message{Kind: wire.KindHi, Flags: wire.FlagClient, To: id,
+			LeaseMs: 600_000})
 	}
 }
 

@@ -38,28 +38,28 @@ func newChecker(b *bench) *checker {
 // sent checks a message that a role sends.
 func (c *checker) sent(from NodeID, m *Message) {
 	switch m.Kind {
-	case KindAccept, KindStored:
+	case wire.KindAccept, wire.KindStored:
 		at := ballotAt{m.Ballot, m.Instance}
 		if int(m.Total) != len(m.Data) {
 			c.piece(from, at, m)
 		} else if have, ok := c.values[at]; ok && !bytes.Equal(have, m.Data) {
 			c.b.fatalf("node %d: %v of another value for ballot %v, instance %d", from, m.Kind,
 				m.Ballot, m.Instance)
-		} else if !ok && m.Kind == KindStored {
+		} else if !ok && m.Kind == wire.KindStored {
 			c.b.fatalf("acceptor %d stored what nobody proposed: ballot %v, instance %d", from,
 				m.Ballot, m.Instance)
 		} else if !ok {
 			c.values[at] = bytes.Clone(m.Data)
 		}
-		if m.Kind == KindStored {
+		if m.Kind == wire.KindStored {
 			c.vote(from, at)
 		}
-	case KindPromise:
+	case wire.KindPromise:
 		if m.Ballot < c.promised[from] {
 			c.b.fatalf("acceptor %d promised %v below %v", from, m.Ballot, c.promised[from])
 		}
 		c.promised[from] = m.Ballot
-	case KindAccepted:
+	case wire.KindAccepted:
 		for list := m.Data; len(list) > 0; list = list[wire.AcceptedEntrySize:] {
 			r, _ := wire.AcceptedRangeAt(list)
 			for i := range Instance(r.Count) {
@@ -83,7 +83,7 @@ func (c *checker) piece(from NodeID, at ballotAt, m *Message) {
 		p = &pieces{value: make([]byte, m.Total), sent: make([]bool, m.Total), left: int(m.Total)}
 		c.pieces[at] = p
 	}
-	if len(p.value) != int(m.Total) || (c.values[at] == nil && m.Kind == KindStored) {
+	if len(p.value) != int(m.Total) || (c.values[at] == nil && m.Kind == wire.KindStored) {
 		c.b.fatalf("node %d: %v of %d bytes for ballot %v, instance %d, where %d were proposed",
 			from, m.Kind, m.Total, at.ballot, at.instance, len(p.value))
 	}

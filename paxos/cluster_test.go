@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 var seeds = flag.Int64("seeds", 200, "how many seeds TestLongTrouble tries")
@@ -104,7 +105,7 @@ func (b *bench) force(id NodeID) {
 	}
 	out := b.outs[id]
 	out.Reset()
-	b.proposers[id].prepare(b.now, election.Reason{Cause: CauseFirst}, out)
+	b.proposers[id].prepare(b.now, election.Reason{Cause: outbox.CauseFirst}, out)
 	for i := range out.Now {
 		b.check.sent(id, &out.Now[i])
 		b.send(id, &out.Now[i])

@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/paxos/internal/core/election"
 	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
 )
 
@@ -62,10 +63,10 @@ func TestFailover(t *testing.T) {
 		if n := b.prepares(id) - before; n > 3 {
 			b.fatalf("it took %d phases 1", n)
 		}
-		if c := old.Leadership().Cause; c != CauseCutOff {
+		if c := old.Leadership().Cause; c != outbox.CauseCutOff {
 			b.fatalf("the old leader stopped because: %v", c)
 		}
-		if c := b.leader().Leadership().Cause; c != CauseSilence {
+		if c := b.leader().Leadership().Cause; c != outbox.CauseSilence {
 			b.fatalf("the new leader leads because: %v", c)
 		}
 		led := b.leader().window.Ballot()
@@ -95,7 +96,7 @@ func TestDeafFollowerDoesNotDisturb(t *testing.T) {
 		b.fatalf("the leader was disturbed: %v leads", b.leader())
 	}
 	if p.Counters.Undisturbed < 10 || p.Leader() != leader.cfg.ID ||
-		p.Leadership().Cause != CauseTold {
+		p.Leadership().Cause != outbox.CauseTold {
 		b.fatalf("%+v, leader %d by %v", p.Counters, p.Leader(), p.Leadership().Cause)
 	}
 }
@@ -151,7 +152,7 @@ func TestOnlyLeaderThatHung(t *testing.T) {
 	p := b.leader()
 	b.paused[4] = b.now + 200e6
 	b.pass(202e6)
-	if _, leads := p.Leading(); leads || p.Leadership().Cause != CauseAway {
+	if _, leads := p.Leading(); leads || p.Leadership().Cause != outbox.CauseAway {
 		b.fatalf("it leads: %v, because: %v", leads, p.Leadership().Cause)
 	}
 	if !b.run(20e6, func() bool { return b.leader() == p }) {
@@ -219,11 +220,12 @@ func TestHandover(t *testing.T) {
 			b.fatalf("node %d did not take over", to)
 		}
 		if old.HandoverTo() != 0 || old.Counters.HandedOver != 1 ||
-			b.leader().Leadership().Cause != CauseAsked {
+			b.leader().Leadership().Cause != outbox.CauseAsked {
 			b.fatalf("%+v, %v", old.Counters, b.leader().Leadership())
 		}
 		changes := old.LeadershipChanges()
-		if last := changes[len(changes)-2]; last.Cause != CauseHandedOver || last.Node != to {
+		if last := changes[len(changes)-2]; last.Cause != outbox.CauseHandedOver ||
+			last.Node != to {
 			b.fatalf("the old leader recorded %v", changes)
 		}
 		b.drive(80, 60e9, nil)
@@ -250,12 +252,13 @@ func TestHandoverInVain(t *testing.T) {
 func TestStuckLeaderGivesUp(t *testing.T) {
 	b, old, _ := newFailover(t, 3)
 	b.drops = func(from NodeID, m *Message) bool {
-		return from == old.cfg.ID && m.Kind == KindAccept
+		return from == old.cfg.ID && m.Kind == wire.KindAccept
 	}
 	b.submit(41)
 	// Retries take time, and an election up to two leader timeouts more.
 	b.pass(benchTimeout * (stuckTimeouts + 8))
-	if b.leader() == nil || b.leader() == old || old.election.History.Causes[CauseStuck] != 1 {
+	if b.leader() == nil || b.leader() == old ||
+		old.election.History.Causes[outbox.CauseStuck] != 1 {
 		b.fatalf("the leader whose accepts are lost leads on: %v", old.Leadership())
 	}
 	b.drive(80, 60e9, nil)
@@ -271,7 +274,9 @@ func TestBackPressureElectsNobody(t *testing.T) {
 		led, before := b.leader().window.Ballot(), b.prepares(0)
 		slow := b.members.Learners[1]
 		// it renews its lease and delivers nothing
-		b.drops = func(_ NodeID, m *Message) bool { return m.To == slow && m.Kind == KindAccepted }
+		b.drops = func(_ NodeID, m *Message) bool {
+			return m.To == slow && m.Kind == wire.KindAccepted
+		}
 		for n := uint64(21); n < 80; n++ {
 			b.submit(n)
 			b.pass(20e6)
@@ -287,7 +292,8 @@ func TestBackPressureElectsNobody(t *testing.T) {
 
 // A leader resigns if acceptors do not answer its Accepts. Backpressure never makes it resign.
 func TestNoRoomIsNotStuck(t *testing.T) {
-	for _, refusal := range []Reason{ReasonStoreFull, ReasonOutOfWindow, ReasonNone} {
+	for _, refusal := range []wire.Reason{wire.ReasonStoreFull, wire.ReasonOutOfWindow,
+		wire.ReasonNone} {
 		members := Members{Acceptors: []NodeID{1}, Proposers: []NodeID{4, 5}, Learners: []NodeID{6}}
 		p := NewProposer(ProposerConfig{
 			ID: 4, Members: members, Window: 64, ValueBytes: 1 << 14, QueueBytes: 1 << 13,
@@ -296,26 +302,27 @@ func TestNoRoomIsNotStuck(t *testing.T) {
 		}, 0)
 		p.GrantRounds(1, 9)
 		out := NewOutbox()
-		p.prepare(0, election.Reason{Cause: CauseFirst}, out)
-		in := []Message{{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(),
-			Flags: FlagLast},
-			{Kind: KindSubmit, From: 50, Data: benchValue}}
+		p.prepare(0, election.Reason{Cause: outbox.CauseFirst}, out)
+		in := []Message{{Kind: wire.KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(),
+			Flags: wire.FlagLast},
+			{Kind: wire.KindSubmit, From: 50, Data: benchValue}}
 		for now := Time(1e6); now < 80*benchTimeout; now += 1e6 {
 			out.Reset()
 			p.Step(now, in, out)
 			in = in[:0]
 			for _, m := range out.Now {
 				switch {
-				case m.Kind == KindHeartbeat && m.To == 1:
-					in = append(in, Message{Kind: KindHeard, FromSeat: 1, From: 1, Ballot: m.Ballot,
-						Sent: m.Sent})
-				case m.Kind == KindAccept && m.To == 1 && refusal != ReasonNone:
-					in = append(in, Message{Kind: KindRefused, FromSeat: 1, From: 1,
+				case m.Kind == wire.KindHeartbeat && m.To == 1:
+					in = append(in, Message{Kind: wire.KindHeard, FromSeat: 1, From: 1,
+						Ballot: m.Ballot, Sent: m.Sent})
+				case m.Kind == wire.KindAccept && m.To == 1 && refusal != wire.ReasonNone:
+					in = append(in, Message{Kind: wire.KindRefused, FromSeat: 1, From: 1,
 						Ballot: m.Ballot, Instance: m.Instance, Reason: refusal})
 				}
 			}
 		}
-		if _, leads := p.Leading(); leads != (refusal != ReasonNone) || p.Counters.Prepares != 1 {
+		if _, leads := p.Leading(); leads != (refusal != wire.ReasonNone) ||
+			p.Counters.Prepares != 1 {
 			t.Errorf("%v: leads %v, %v", refusal, leads, p.Leadership().Why())
 		}
 	}
@@ -350,22 +357,22 @@ func TestFailoverAllocatesNothing(t *testing.T) {
 	if n := testing.AllocsPerRun(20, func() {
 		for range 3 {
 			// Its loop was stalled: it resigns, waits, and starts a pre-vote.
-			step(2e9, KindHeard, Message{Sent: s.now})
+			step(2e9, wire.KindHeard, Message{Sent: s.now})
 		}
-		p.GrantRounds(1, MaxRound)
+		p.GrantRounds(1, wire.MaxRound)
 		p.election.Known = 0
 		for !p.election.InPreVote() {
-			step(1e6, KindHeard, Message{})
+			step(1e6, wire.KindHeard, Message{})
 		}
-		step(0, KindProbed, Message{Sent: s.now, Age: wire.Never})
-		step(0, KindPromise, Message{Instance: p.window.Low(), Until: p.window.Low(),
+		step(0, wire.KindProbed, Message{Sent: s.now, Age: wire.Never})
+		step(0, wire.KindPromise, Message{Instance: p.window.Low(), Until: p.window.Low(),
 			Low:   p.window.Low(),
-			Flags: FlagLast})
+			Flags: wire.FlagLast})
 		if p.phase != leading {
 			t.Fatalf("phase %d", p.phase)
 		}
 		_ = p.Handover(s.now, 9)
-		step(1e6, KindHeard, Message{Sent: s.now})
+		step(1e6, wire.KindHeard, Message{Sent: s.now})
 	}); n != 0 {
 		t.Errorf("%v allocations", n)
 	}

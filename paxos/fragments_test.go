@@ -73,14 +73,14 @@ func TestRepairHasABudget(t *testing.T) {
 	for _, size := range []int{100, 12_000} {
 		s := newSteady(t, 1, size, BatchInstance)
 		a, out := s.acceptors[0], NewOutbox()
-		frames := wire.FrameCount(KindStored, 1500, size+ValueOverhead)
+		frames := wire.FrameCount(wire.KindStored, 1500, size+ValueOverhead)
 		var in []Message
 		for range 30 {
-			in = append(in, Message{Kind: KindRepeat, From: 5, Instance: a.low, Until: a.high,
-				Flags: FlagValues})
+			in = append(in, Message{Kind: wire.KindRepeat, From: 5, Instance: a.low, Until: a.high,
+				Flags: wire.FlagValues})
 		}
 		batch := make([]byte, 64)
-		in = append(in, Message{Kind: KindAccept, From: 4, FromIncarnation: 1, FromSeat: 1,
+		in = append(in, Message{Kind: wire.KindAccept, From: 4, FromIncarnation: 1, FromSeat: 1,
 			Ballot: s.proposer.window.Ballot(), Instance: a.high, Low: a.low, Total: 64,
 			Data: batch})
 		if a.Step(s.now, in, out); out.Dropped != 0 {
@@ -89,9 +89,9 @@ func TestRepairHasABudget(t *testing.T) {
 		told, voted := 0, false
 		for _, m := range out.After {
 			switch m.Kind {
-			case KindStored:
+			case wire.KindStored:
 				told++
-			case KindAccepted:
+			case wire.KindAccepted:
 				voted = true
 			}
 		}
@@ -107,11 +107,11 @@ func TestRepairHasABudget(t *testing.T) {
 func TestFragmentsAreEqual(t *testing.T) {
 	for _, mtu := range []int{MinMTU, 1472, 8972} {
 		for length := 1; length <= MaxValueBytes+ValueOverhead; length++ {
-			n := wire.FrameCount(KindAccept, mtu, length)
+			n := wire.FrameCount(wire.KindAccept, mtu, length)
 			size := wire.FragmentSize(length, n)
 			last := length - (n-1)*size
-			if min(size, length) > wire.Capacity(KindAccept, mtu) || last <= 0 || last > size ||
-				size%wire.FragmentUnit != 0 || size-last >= n*wire.FragmentUnit {
+			if min(size, length) > wire.Capacity(wire.KindAccept, mtu) || last <= 0 ||
+				last > size || size%wire.FragmentUnit != 0 || size-last >= n*wire.FragmentUnit {
 				t.Fatalf("%d bytes at MTU %d: %d fragments of %d", length, mtu, n, size)
 			}
 		}
@@ -127,27 +127,27 @@ func TestRepairOfAValueOverTheBudget(t *testing.T) {
 		ValueBytes: 1 << 19, MTU: mtu, MaxValue: MaxValueBytes})
 	out := NewOutbox()
 	batch := make([]byte, size)
-	piece := wire.FragmentSize(size, wire.FrameCount(KindAccept, mtu, size))
+	piece := wire.FragmentSize(size, wire.FrameCount(wire.KindAccept, mtu, size))
 	for i := range Instance(2) {
 		for at := 0; at < size; at += piece {
 			m := pieceOf(batch, at, min(piece, size-at))
 			m.From = 4
-			m.Ballot = MakeBallot(1, 4)
+			m.Ballot = wire.MakeBallot(1, 4)
 			m.Instance = i
 			out.Reset()
 			a.Step(0, []Message{*m}, out)
 		}
 	}
 	out.Reset()
-	a.Step(0, []Message{{Kind: KindRepeat, From: 5, Until: 2, Flags: FlagValues}}, out)
+	a.Step(0, []Message{{Kind: wire.KindRepeat, From: 5, Until: 2, Flags: wire.FlagValues}}, out)
 	told := 0
 	for _, m := range out.After {
-		if m.Instance == 0 && m.Kind == KindStored {
+		if m.Instance == 0 && m.Kind == wire.KindStored {
 			told++
 		}
 	}
-	if frames := wire.FrameCount(KindStored, mtu, size); frames <= repeatFrames || told != frames ||
-		len(out.After) != told {
+	if frames := wire.FrameCount(wire.KindStored, mtu, size); frames <= repeatFrames ||
+		told != frames || len(out.After) != told {
 		t.Errorf("%d messages, %d of the first value, which takes %d", len(out.After), told, frames)
 	}
 }
@@ -168,12 +168,13 @@ func repairRate(tb testing.TB, size, instances int) (perSecond float64, repeats 
 			PutValue(batch, 0, &Value{Client: 9, Sequence: uint64(i + 1),
 				Oldest: max(1, uint64(i)-500), Node: 50, Data: make([]byte, size)})
 			out.Reset()
-			n := wire.FragmentSize(len(batch), wire.FrameCount(KindAccept, 1500, len(batch)))
+			n := wire.FragmentSize(len(batch), wire.FrameCount(wire.KindAccept, 1500, len(batch)))
 			for at := 0; at < len(batch); at += n {
 				data := batch[at:min(at+n, len(batch))]
-				acceptors[k].Step(0, []Message{{Kind: KindAccept, From: 4, Ballot: MakeBallot(1, 4),
-					Instance: Instance(i), Offset: uint32(at),
-					Total: uint32(len(batch)), Data: data}}, out)
+				acceptors[k].Step(0,
+					[]Message{{Kind: wire.KindAccept, From: 4, Ballot: wire.MakeBallot(1, 4),
+						Instance: Instance(i), Offset: uint32(at), Total: uint32(len(batch)),
+						Data: data}}, out)
 			}
 		}
 	}
@@ -182,7 +183,7 @@ func repairRate(tb testing.TB, size, instances int) (perSecond float64, repeats 
 		MaxValue: MaxValueBytes, Lease: 1e9, Retry: 1e7, Repair: 25e5,
 	}, 0)
 	learnerOut := NewOutbox()
-	l.Step(0, []Message{{Kind: KindHeartbeat, From: 4, Ballot: MakeBallot(1, 4),
+	l.Step(0, []Message{{Kind: wire.KindHeartbeat, From: 4, Ballot: wire.MakeBallot(1, 4),
 		High: Instance(instances)}}, learnerOut)
 	const trip = Time(500_000)
 	now := Time(0)
@@ -195,7 +196,7 @@ func repairRate(tb testing.TB, size, instances int) (perSecond float64, repeats 
 		for k, a := range acceptors {
 			var asks []Message
 			for _, m := range learnerOut.Now {
-				if m.Kind == KindRepeat && m.To == NodeID(k+1) {
+				if m.Kind == wire.KindRepeat && m.To == NodeID(k+1) {
 					m.From = 5
 					asks = append(asks, m)
 				}
@@ -242,7 +243,7 @@ func TestInterleavedValuesAreAccepted(t *testing.T) {
 			for i := range values {
 				m := pieceOf(batch, at, min(1408, size-at))
 				m.From = 4
-				m.Ballot = MakeBallot(1, 4)
+				m.Ballot = wire.MakeBallot(1, 4)
 				m.Instance = Instance(i)
 				out.Reset()
 				a.Step(now, []Message{*m}, out)
@@ -258,6 +259,6 @@ func TestInterleavedValuesAreAccepted(t *testing.T) {
 
 // pieceOf is bytes [at, at+n) of a batch as a fragment.
 func pieceOf(batch []byte, at, n int) *Message {
-	return &Message{Kind: KindAccept, Offset: uint32(at), Total: uint32(len(batch)),
+	return &Message{Kind: wire.KindAccept, Offset: uint32(at), Total: uint32(len(batch)),
 		Data: batch[at : at+n]}
 }

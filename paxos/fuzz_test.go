@@ -29,52 +29,54 @@ func samples() []Message {
 	ranges, _ := parseRanges("0+3,5+4294967295,4611686018427387903+4294967295")
 	holds, _ := parseHolds("0@1.4=9:1:x;1@2.5=9:2:y")
 	reply := make([]byte, wire.ReplyEntrySize)
-	wire.PutReplyRange(reply, ReplyRange{Client: 9, First: 1, Count: 2, Generation: 1})
-	b := MakeBallot(3, 4)
+	wire.PutReplyRange(reply, wire.ReplyRange{Client: 9, First: 1, Count: 2, Generation: 1})
+	b := wire.MakeBallot(3, 4)
 	return []Message{
-		{Kind: KindSubmit, Data: batch},
-		{Kind: KindBusy, Reason: ReasonNotLeader, Leader: 4, Client: 9, Sequence: 1, Ballot: b},
-		{Kind: KindPrepare, Ballot: b},
-		{Kind: KindPromise, Ballot: b, Until: 2, Flags: FlagLast, Data: holds},
-		{Kind: KindPreempted, Ballot: b, Promised: b + 1<<16},
-		{Kind: KindAccept, Ballot: b, Total: uint32(len(batch)), Data: batch},
-		{Kind: KindAccepted, Ballot: b, Data: ranges},
-		{Kind: KindHeartbeat, Ballot: b, Low: 1, High: 5},
-		{Kind: KindReply, Instance: 3, Data: reply},
-		{Kind: KindHi, Instance: 1, Question: 3, LeaseMs: 2000},
-		{Kind: KindOK, Low: 1, High: 5},
-		{Kind: KindDelete},
-		{Kind: KindRepeat, Instance: 0, Until: MaxInstance, Flags: FlagValues},
-		{Kind: KindStored, Ballot: b, Total: uint32(len(batch)), Data: batch},
-		{Kind: KindTrimmed, Low: 1},
-		{Kind: KindRefused, Ballot: b, Reason: ReasonStoreFull},
+		{Kind: wire.KindSubmit, Data: batch},
+		{Kind: wire.KindBusy, Reason: wire.ReasonNotLeader, Leader: 4, Client: 9, Sequence: 1,
+			Ballot: b},
+		{Kind: wire.KindPrepare, Ballot: b},
+		{Kind: wire.KindPromise, Ballot: b, Until: 2, Flags: wire.FlagLast, Data: holds},
+		{Kind: wire.KindPreempted, Ballot: b, Promised: b + 1<<16},
+		{Kind: wire.KindAccept, Ballot: b, Total: uint32(len(batch)), Data: batch},
+		{Kind: wire.KindAccepted, Ballot: b, Data: ranges},
+		{Kind: wire.KindHeartbeat, Ballot: b, Low: 1, High: 5},
+		{Kind: wire.KindReply, Instance: 3, Data: reply},
+		{Kind: wire.KindHi, Instance: 1, Question: 3, LeaseMs: 2000},
+		{Kind: wire.KindOK, Low: 1, High: 5},
+		{Kind: wire.KindDelete},
+		{Kind: wire.KindRepeat, Instance: 0, Until: MaxInstance, Flags: wire.FlagValues},
+		{Kind: wire.KindStored, Ballot: b, Total: uint32(len(batch)), Data: batch},
+		{Kind: wire.KindTrimmed, Low: 1},
+		{Kind: wire.KindRefused, Ballot: b, Reason: wire.ReasonStoreFull},
 		{Kind: wire.KindCheckpointPage, Data: ranges}, // reserved
-		{Kind: KindSession, Client: 9, Sequence: 1, Token: 7,
+		{Kind: wire.KindSession, Client: 9, Sequence: 1, Token: 7,
 			Status: StatusOpened, Generation: 1},
-		{Kind: KindStateAsk, Instance: 1, Token: 7, Sequence: 1 << 40, Total: 9, Flags: FlagTail},
-		{Kind: KindStatePart, Instance: 1, Token: 7, Sequence: 1 << 40, Data: []byte("bytes")},
-		{Kind: KindRead, Token: 7},
-		{Kind: KindReadMark, High: 5, Token: 7},
-		{Kind: KindRecall},
-		{Kind: KindWord, Token: 7, Sequence: 5, Generation: 1},
-		{Kind: KindPath, Sequence: 9000, Data: []byte{0, 0}},
-		{Kind: KindPiece, Sequence: 5, Offset: 1384, Total: 1389, Data: []byte("bytes")},
+		{Kind: wire.KindStateAsk, Instance: 1, Token: 7, Sequence: 1 << 40, Total: 9,
+			Flags: wire.FlagTail},
+		{Kind: wire.KindStatePart, Instance: 1, Token: 7, Sequence: 1 << 40, Data: []byte("bytes")},
+		{Kind: wire.KindRead, Token: 7},
+		{Kind: wire.KindReadMark, High: 5, Token: 7},
+		{Kind: wire.KindRecall},
+		{Kind: wire.KindWord, Token: 7, Sequence: 5, Generation: 1},
+		{Kind: wire.KindPath, Sequence: 9000, Data: []byte{0, 0}},
+		{Kind: wire.KindPiece, Sequence: 5, Offset: 1384, Total: 1389, Data: []byte("bytes")},
 	}
 }
 
 // fragmentSamples returns the fragments of a value as Accept, Stored and SubmitPart.
 func fragmentSamples() (all []Message) {
 	batch, _ := parseBatch("9:1:x*900")
-	for _, k := range []Kind{KindAccept, KindStored, KindSubmitPart} {
+	for _, k := range []Kind{wire.KindAccept, wire.KindStored, wire.KindSubmitPart} {
 		for at := 0; at < len(batch); at += 384 {
 			m := Message{Kind: k, Offset: uint32(at), Total: uint32(len(batch)),
 				Data: batch[at:min(at+384, len(batch))]}
-			if m.Kind == KindSubmitPart {
+			if m.Kind == wire.KindSubmitPart {
 				m.Client = 9
 				m.Sequence = 1
 				m.Generation = 1
 			} else {
-				m.Ballot = MakeBallot(3, 4)
+				m.Ballot = wire.MakeBallot(3, 4)
 			}
 			all = append(all, m)
 		}
@@ -251,7 +253,7 @@ func FuzzBatch(f *testing.F) {
 			n := len(again)
 			again = append(again, make([]byte, ValueOverhead+len(v.Data))...)
 			if short {
-				again = again[:PutNext(again, n, v.Data)]
+				again = again[:wire.PutNext(again, n, v.Data)]
 			} else {
 				PutValue(again, n, &v)
 			}
@@ -268,12 +270,12 @@ func FuzzSessions(f *testing.F) {
 		Learners: []NodeID{6, 7}}
 	l := fuzzLearner(members)
 	f.Add(l.State(nil).Sessions)
-	l.time = logclock.Learner{Now: 5 * Tick}
+	l.time = logclock.Learner{Now: 5 * wire.Tick}
 	l.time.Begin()
-	l.time.Now, l.time.Ballot = 7*Tick, MakeBallot(3, 4)
+	l.time.Now, l.time.Ballot = 7*wire.Tick, wire.MakeBallot(3, 4)
 	l.group.Membership = Membership{Epoch: 9, Since: 8, From: 10}
-	wire.AddVoter(&l.group.Membership, Voter{Node: 3, Seat: 1, Before: true})
-	wire.AddVoter(&l.group.Membership, Voter{Node: 4, Seat: 9, Identity: 77, Now: true})
+	wire.AddVoter(&l.group.Membership, wire.Voter{Node: 3, Seat: 1, Before: true})
+	wire.AddVoter(&l.group.Membership, wire.Voter{Node: 4, Seat: 9, Identity: 77, Now: true})
 	f.Add(l.State(nil).Sessions)
 	out := NewOutbox()
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -286,10 +288,10 @@ func FuzzSessions(f *testing.F) {
 		if again := l.State(nil); fuzzLearner(members).Freeze(&again) != nil {
 			t.Fatalf("%d sessions of %d bytes do not load again", l.Sessions(), len(data))
 		}
-		v := Value{Client: 9, Sequence: MaxSequence, Oldest: MaxSequence - SessionSpan + 1,
-			Generation: 1}
+		v := Value{Client: 9, Sequence: wire.MaxSequence,
+			Oldest: wire.MaxSequence - SessionSpan + 1, Generation: 1}
 		l.sessions.Apply(&v, MaxInstance)
-		v = Value{Client: 10, Kind: ValueOpen, Data: make([]byte, TokenSize)}
+		v = Value{Client: 10, Kind: ValueOpen, Data: make([]byte, wire.TokenSize)}
 		l.sessions.Change(&v, MaxInstance)
 	})
 }

@@ -99,7 +99,7 @@ type Learner struct {
 	sessions session.Table
 	time     logclock.Learner
 	level    level.State
-	roster   Roster
+	roster   wire.Roster
 	run      uint64 // see Run
 
 	window   votes.Window          // votes and values above the watermark
@@ -180,7 +180,7 @@ func NewLearner(cfg LearnerConfig, now Time) *Learner {
 // checkSessions sets the defaults of a configuration and panics if its limits are out of range.
 func checkSessions(cfg *LearnerConfig) {
 	cfg.Sessions = cmp.Or(cfg.Sessions, MaxSessions)
-	cfg.SessionIdle = cmp.Or(cfg.SessionIdle, SessionIdle)
+	cfg.SessionIdle = cmp.Or(cfg.SessionIdle, wire.SessionIdle)
 	if cfg.Sessions < 1 || cfg.Sessions > MaxSessions || cfg.SessionIdle > MaxInstance {
 		panic(fmt.Sprintf("paxos: %d sessions, idle after %d instances: want 1 to %d, and at "+
 			"most %d", cfg.Sessions, cfg.SessionIdle, MaxSessions, MaxInstance))
@@ -191,7 +191,7 @@ func checkSessions(cfg *LearnerConfig) {
 func (l *Learner) Step(now Time, in []Message, out *Outbox) {
 	if l.Ended() {
 		for i := range in {
-			if in[i].Kind == KindRecall { // it may be the only node that can prove a rollback
+			if in[i].Kind == wire.KindRecall { // it may be the only node that can prove a rollback
 				l.onRecall(&in[i], out)
 			}
 		}
@@ -201,35 +201,35 @@ func (l *Learner) Step(now Time, in []Message, out *Outbox) {
 	for i := range in {
 		m := &in[i]
 		switch m.Kind {
-		case KindAccept:
+		case wire.KindAccept:
 			l.onAccept(now, m)
-		case KindAccepted:
+		case wire.KindAccepted:
 			if k := l.group.Acceptor.Of(m.From); l.admits(k, m) {
 				l.window.CountAccepted(k, m)
 			}
-		case KindStored:
+		case wire.KindStored:
 			l.onStored(now, m)
-		case KindHeartbeat:
+		case wire.KindHeartbeat:
 			l.onHeartbeat(now, m, out)
-		case KindTrimmed:
+		case wire.KindTrimmed:
 			if l.group.Acceptor.Of(m.From) >= 0 {
 				l.window.NoteLow(m.Low)
 			}
-		case KindOK:
+		case wire.KindOK:
 			l.register.OnOK(now, m, out)
-		case KindHi:
+		case wire.KindHi:
 			l.onHi(now, m, out)
-		case KindDelete:
-			if m.Flags&FlagClient != 0 {
+		case wire.KindDelete:
+			if m.Flags&wire.FlagClient != 0 {
 				l.clients.Remove(m.From, m.FromIncarnation)
 			}
-		case KindReadMark:
+		case wire.KindReadMark:
 			if k := l.group.Acceptor.Of(m.From); l.reads.Awaits(m) && l.admits(k, m) {
 				l.reads.Count(k, m)
 			}
-		case KindHash:
+		case wire.KindHash:
 			l.history.Compare(l.window.Next(), m)
-		case KindRecall:
+		case wire.KindRecall:
 			l.onRecall(m, out)
 		}
 	}
@@ -331,7 +331,7 @@ func (l *Learner) onHeartbeat(now Time, m *Message, out *Outbox) {
 // onHi registers a client's node, which then gets replies. A lagging learner does not answer a
 // client on another host, so that it turns to a learner that answers sooner.
 func (l *Learner) onHi(now Time, m *Message, out *Outbox) {
-	if m.Flags&FlagClient == 0 {
+	if m.Flags&wire.FlagClient == 0 {
 		return
 	}
 	isRemote := l.group.Link(m.From).RTT > 0
@@ -343,8 +343,8 @@ func (l *Learner) onHi(now Time, m *Message, out *Outbox) {
 
 // okClient acknowledges a client's registration and names the leader.
 func (l *Learner) okClient(id NodeID, challenge uint32, out *Outbox) {
-	ok := out.Send(KindOK, id)
-	ok.Flags = FlagClient
+	ok := out.Send(wire.KindOK, id)
+	ok.Flags = wire.FlagClient
 	ok.Low = l.window.Next()
 	ok.Leader = l.Leader()
 	ok.Question = challenge

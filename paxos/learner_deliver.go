@@ -50,7 +50,8 @@ func (l *Learner) mayDeliver(batch []byte, out *Outbox) bool {
 	case l.cfg.Takes != nil && !l.cfg.Takes(len(batch)):
 		return false
 	case l.group.Durable || l.copied:
-		return outbox.Log(out, Record{Kind: RecordAccept, Instance: l.window.Next(), Data: batch})
+		return outbox.Log(out, Record{Kind: outbox.RecordAccept, Instance: l.window.Next(),
+			Data: batch})
 	}
 	return true
 }
@@ -185,7 +186,7 @@ func (l *Learner) applySession(v *Value, i Instance, out *Outbox) {
 	if !l.clients.Of[v.Node].Live {
 		return
 	}
-	m := out.Send(KindSession, v.Node)
+	m := out.Send(wire.KindSession, v.Node)
 	m.Client = v.Client
 	m.Status = a.Status
 	m.Generation = a.Generation

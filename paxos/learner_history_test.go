@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos/internal/core/lineage"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
 )
 
@@ -23,7 +24,7 @@ func (b branch) add(round uint64, fill byte, n int) branch {
 		var batch []byte
 		if fill != 0 {
 			batch = make([]byte, wire.TimeSize+ValueOverhead+1)
-			wire.PutTime(batch, 1, MakeBallot(round, 4))
+			wire.PutTime(batch, 1, wire.MakeBallot(round, 4))
 			PutValue(batch[wire.TimeSize:], 0, &Value{Client: 9, Sequence: b.history.Values() + 1,
 				Oldest: b.history.Values() + 1, Generation: 1, Node: 50, Data: []byte{fill}})
 		}
@@ -45,7 +46,7 @@ func (b branch) withoutTerms(t *testing.T) branch {
 }
 
 func (b branch) hear(other branch) {
-	out := NewOutboxOf(1, 64)
+	out := outbox.NewOutboxOf(1, 64)
 	other.SendHash(6, out)
 	out.Now[0].From = 7
 	b.step(1<<16, out.Now[0])
@@ -103,7 +104,7 @@ func TestForkEndsDelivery(t *testing.T) {
 	a.step(1<<16, append(chosen(11, nil), out.Now[0])...)
 	want := Event{Kind: EventForked, Instance: 11, Node: 7}
 	if a.window.Next() != 11 || !a.Stuck() || !slices.Equal(a.out.Events, []Event{want}) ||
-		a.out.Now[0].Kind != KindDelete {
+		a.out.Now[0].Kind != wire.KindDelete {
 		t.Errorf("it has delivered up to %d, says %v and sends %v", a.window.Next(), a.out.Events,
 			a.out.Now)
 	}

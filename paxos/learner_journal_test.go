@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // journaled is a durable learner with its journal and its application, which lists what it gets.
@@ -103,7 +106,7 @@ func TestLearnerRestsWithoutRoom(t *testing.T) {
 	j := newJournaled()
 	openSession(j.Learner, 9)
 	j.step(1 << 16)
-	j.step(1<<16, Message{Kind: KindOK, From: 1}, Message{Kind: KindOK, From: 4})
+	j.step(1<<16, Message{Kind: wire.KindOK, From: 1}, Message{Kind: wire.KindOK, From: 4})
 	j.step(0, append(chosen(0, batchOf(1, 3, 'x')), chosen(1, batchOf(2, 3, 'x'))...)...)
 	if wait := j.Deadline() - j.now; wait != backpressureRetry {
 		t.Errorf("it sleeps for %d ns, want %d", wait, backpressureRetry)
@@ -119,7 +122,7 @@ func TestLearnerReportsWhatIsOnDisk(t *testing.T) {
 		j.register.RenewNow()
 		j.step(1 << 16)
 		for _, m := range j.out.Now {
-			if m.Kind == KindHi {
+			if m.Kind == wire.KindHi {
 				i = max(i, m.Instance)
 			}
 		}
@@ -132,7 +135,7 @@ func TestLearnerReportsWhatIsOnDisk(t *testing.T) {
 	if j.Saved(1); reported() != 1 {
 		t.Error("it does not report what is on disk")
 	}
-	j.step(LogSize(0), chosen(1, batchOf(2, 3, 'x'))...)
+	j.step(outbox.LogSize(0), chosen(1, batchOf(2, 3, 'x'))...)
 	if j.window.Next() != 1 || j.Deadline() > j.now+backpressureRetry {
 		t.Errorf("without room it delivered below %d; it tries again at %d, now is %d",
 			j.window.Next(), j.Deadline(), j.now)
@@ -146,13 +149,13 @@ func TestLearnerReportsWhatIsOnDisk(t *testing.T) {
 func TestNoRoomIsNoGap(t *testing.T) {
 	j := newJournaled()
 	openSession(j.Learner, 9)
-	b := MakeBallot(1, 4)
+	b := wire.MakeBallot(1, 4)
 	j.step(0, append(chosen(0, batchOf(1, 3, 'x')),
-		Message{Kind: KindHeartbeat, From: 4, Ballot: b, High: 1})...)
+		Message{Kind: wire.KindHeartbeat, From: 4, Ballot: b, High: 1})...)
 	for range 1000 {
-		j.step(0, Message{Kind: KindHeartbeat, From: 4, Ballot: b, High: 1})
+		j.step(0, Message{Kind: wire.KindHeartbeat, From: 4, Ballot: b, High: 1})
 		for _, m := range j.out.Now {
-			if m.Kind == KindRepeat || m.Flags&FlagGap != 0 {
+			if m.Kind == wire.KindRepeat || m.Flags&wire.FlagGap != 0 {
 				t.Fatalf("it sends %v with flags %d", m.Kind, m.Flags)
 			}
 		}
@@ -176,8 +179,8 @@ func TestAcceptorKeepsItsRingWarm(t *testing.T) {
 	for i := range Instance(2000) {
 		low, value := max(i, live)-live, batch(i)
 		out.Reset()
-		a.Step(1, []Message{{Kind: KindAccept, From: 4, Ballot: MakeBallot(1, 4), Instance: i,
-			Low: low, Epoch: FirstEpoch, Total: uint32(len(value)), Data: value}}, out)
+		a.Step(1, []Message{{Kind: wire.KindAccept, From: 4, Ballot: wire.MakeBallot(1, 4),
+			Instance: i, Low: low, Epoch: FirstEpoch, Total: uint32(len(value)), Data: value}}, out)
 		s := a.slot(low)
 		if s == nil || !bytes.Equal(a.values.Get(s.at, s.length), batch(low)) {
 			t.Fatalf("instance %d is lost or changed", low)

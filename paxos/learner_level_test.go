@@ -45,7 +45,7 @@ func TestLevelOutlivesARestart(t *testing.T) {
 		if old.window.Next() != c.until || old.Outdated() == nil || !old.Stuck() ||
 			len(old.out.Events) != 1 || old.out.Events[0].Kind != EventOutdated ||
 			len(old.out.Now) != len(single.Acceptors)+len(single.Proposers) ||
-			old.out.Now[0].Kind != KindDelete {
+			old.out.Now[0].Kind != wire.KindDelete {
 			t.Errorf("an old program delivers up to %d, says %v and sends %v", old.window.Next(),
 				old.out.Events, old.out.Now)
 		}

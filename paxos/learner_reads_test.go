@@ -21,7 +21,7 @@ func newReadsOf() readsOf {
 // ask begins a read whose read index is high, and returns its number.
 func (r readsOf) ask(high Instance) uint64 {
 	number := r.Read(1e6, r.out)
-	r.Step(1e6, []Message{{Kind: KindReadMark, From: single.Acceptors[0], FromIncarnation: 1,
+	r.Step(1e6, []Message{{Kind: wire.KindReadMark, From: single.Acceptors[0], FromIncarnation: 1,
 		FromSeat: FirstEpoch, Token: 99 + number, High: high}}, r.out)
 	return number
 }
@@ -49,7 +49,7 @@ func TestReadMarksOfAnEarlierMembership(t *testing.T) {
 	r := newReadsOf()
 	number := r.ask(3)
 	var data [wire.ChangeSize]byte
-	change := Change{Epoch: 2, Out: 1, In: 1, Identity: 7}
+	change := wire.Change{Epoch: 2, Out: 1, In: 1, Identity: 7}
 	wire.EncodeChange(&change, data[:])
 	batch := make([]byte, ValueOverhead+wire.ChangeSize)
 	PutValue(batch, 0, &Value{Data: data[:]})
@@ -58,7 +58,7 @@ func TestReadMarksOfAnEarlierMembership(t *testing.T) {
 	if readable := r.Readable(); readable >= number {
 		t.Errorf("reads up to %d may run: nobody asked membership %d", readable, r.Members().Epoch)
 	}
-	answer := Message{Kind: KindReadMark, From: 1, FromSeat: 2, Token: 99 + later, High: 20}
+	answer := Message{Kind: wire.KindReadMark, From: 1, FromSeat: 2, Token: 99 + later, High: 20}
 	r.window.SkipTo(19) // the membership before holds at no instance that is missing
 	if r.Step(1e6, []Message{answer}, r.out); r.Readable() != 0 {
 		t.Error("a read runs before the mark of the new membership")

@@ -7,6 +7,7 @@ import (
 	"wirepaxos/paxos/internal/core/lineage"
 	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/session"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Snapshot installation. A learner below the low watermark, after a long outage or at a start with
@@ -37,12 +38,12 @@ type snapshotState struct {
 // snapshotFlags returns the flags of a Hi that say how a learner takes part in transfers.
 func (cfg *LearnerConfig) snapshotFlags() (flags uint8) {
 	if cfg.NoGaps && !cfg.TakesAll {
-		flags |= FlagLast
+		flags |= wire.FlagLast
 	}
 	if cfg.Plain {
-		flags |= FlagPlain
+		flags |= wire.FlagPlain
 	} else if cfg.TakesAll {
-		flags |= FlagValues
+		flags |= wire.FlagValues
 	}
 	return flags
 }

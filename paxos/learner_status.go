@@ -3,6 +3,7 @@ package paxos
 import (
 	"wirepaxos/paxos/internal/core/election"
 	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Delivered returns the delivered watermark, how many values were delivered, and the running hash
@@ -34,7 +35,7 @@ func (l *Learner) Leader() NodeID { return l.register.Leader.ID() }
 func (l *Learner) Members() Membership { return l.group.Membership }
 
 // Roster returns the latest roster that was delivered. A learner allocates when that changes.
-func (l *Learner) Roster() Roster { return l.roster }
+func (l *Learner) Roster() wire.Roster { return l.roster }
 
 // Time returns the replicated clock as of the delivered watermark.
 func (l *Learner) Time() Time { return l.time.Now }

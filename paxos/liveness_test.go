@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
 )
 
@@ -23,7 +24,7 @@ func TestForgottenValueIsTakenAtALaterBallot(t *testing.T) {
 	accept := func(b Ballot, i Instance) Message {
 		return acceptOf(b, i, batchOf(uint64(i)+1, 140, 'x'))
 	}
-	b, later := MakeBallot(1, 4), MakeBallot(2, 5)
+	b, later := wire.MakeBallot(1, 4), wire.MakeBallot(2, 5)
 	step(accept(b, 1), accept(b, 2), accept(b, 3), accept(b, 4), accept(b, 5), votesOf(1, b, 0, 6),
 		votesOf(2, b, 0, 6))
 	// The quorum votes again at a later ballot while the learner holds the values. Then instance 0
@@ -35,7 +36,7 @@ func TestForgottenValueIsTakenAtALaterBallot(t *testing.T) {
 	}
 	for i := Instance(1); i < 6; i++ {
 		m := accept(later, i)
-		m.Kind, m.From = KindStored, 1
+		m.Kind, m.From = wire.KindStored, 1
 		step(m)
 		if at, _, _ := l.Delivered(); at != i+1 {
 			t.Fatalf("delivered below %d, want %d: the value came at the later ballot", at, i+1)
@@ -51,7 +52,7 @@ func TestAcceptorKeepsRoomForTheLowWatermark(t *testing.T) {
 	out := NewOutbox()
 	low := Instance(0)
 	accept := func(round uint64, i Instance, size int) (voted bool) {
-		b, data := MakeBallot(round, 4), make([]byte, size)
+		b, data := wire.MakeBallot(round, 4), make([]byte, size)
 		data[0] = byte(round) // another value at each ballot
 		m := acceptOf(b, i, data)
 		m.Low = low
@@ -69,7 +70,7 @@ func TestAcceptorKeepsRoomForTheLowWatermark(t *testing.T) {
 	if high < 40 {
 		t.Fatalf("%d small values fill the ring", high)
 	}
-	largest := wire.Capacity(KindAccept, 256)
+	largest := wire.Capacity(wire.KindAccept, 256)
 	for round := uint64(2); low < high; low++ {
 		for i := high - 1; i > low; i-- {
 			accept(round, i, largest)
@@ -94,20 +95,20 @@ func TestLeaderHasRoundsReady(t *testing.T) {
 		out.Reset()
 		p.Step(now, in, out)
 	}
-	begun := func() bool { return len(out.Now) > 0 && out.Now[0].Kind == KindPrepare }
+	begun := func() bool { return len(out.Now) > 0 && out.Now[0].Kind == wire.KindPrepare }
 	if p.prepare(now, election.Reason{}, out); !begun() {
 		t.Fatal("it has a round but does not begin phase 1")
 	}
-	b := MakeBallot(1, 4)
-	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: b, Flags: FlagLast},
+	b := wire.MakeBallot(1, 4)
+	step(Message{Kind: wire.KindPromise, FromSeat: 1, From: 1, Ballot: b, Flags: wire.FlagLast},
 		heard(b, now+1e6))
 	if least, want := p.WantRounds(); !want || least != 2 {
 		t.Errorf("it leads by its last round; wants more: %v, from %d on", want, least)
 	}
-	step(Message{Kind: KindSubmit, From: 50, Data: batchOf(1, 1, 'a')})
+	step(Message{Kind: wire.KindSubmit, From: 50, Data: batchOf(1, 1, 'a')})
 	step(votesOf(1, b, 0, 1))
-	gap := Message{Kind: KindHi, From: 6, FromIncarnation: 1, FromSeat: 1,
-		Flags: FlagUpdate | FlagGap, LeaseMs: 1000}
+	gap := Message{Kind: wire.KindHi, From: 6, FromIncarnation: 1, FromSeat: 1,
+		Flags: wire.FlagUpdate | wire.FlagGap, LeaseMs: 1000}
 	if step(gap); p.phase != leading {
 		t.Fatal("it began phase 1 without a round")
 	}
@@ -127,7 +128,7 @@ func TestCopyIsTakenAfterAnotherPhaseOne(t *testing.T) {
 		out.Reset()
 		p.Step(now, in, out)
 		for i := range out.Now {
-			if out.Now[i].Kind == KindAccept {
+			if out.Now[i].Kind == wire.KindAccept {
 				accepts++
 			}
 		}
@@ -143,8 +144,8 @@ func TestCopyIsTakenAfterAnotherPhaseOne(t *testing.T) {
 	}
 	p.GrantRounds(1, 9)
 	p.prepare(now, election.Reason{}, out)
-	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(),
-		Flags: FlagLast},
+	step(Message{Kind: wire.KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(),
+		Flags: wire.FlagLast},
 		heard(p.window.Ballot(), now+1e6))
 	if n := step(parts.Now...); n == 0 {
 		t.Fatal("the value was not proposed")
@@ -152,9 +153,9 @@ func TestCopyIsTakenAfterAnotherPhaseOne(t *testing.T) {
 	if n := step(parts.Now...); n != 0 {
 		t.Fatalf("%d fragments of a copy of what is in flight", n)
 	}
-	p.prepare(now, election.Reason{Cause: CauseGap}, out)
-	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(),
-		Flags: FlagLast},
+	p.prepare(now, election.Reason{Cause: outbox.CauseGap}, out)
+	step(Message{Kind: wire.KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(),
+		Flags: wire.FlagLast},
 		heard(p.window.Ballot(), now+1e6))
 	if n := step(parts.Now...); n == 0 {
 		t.Error("nobody has the value, but the leader takes no copy")

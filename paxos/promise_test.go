@@ -30,7 +30,8 @@ func longPhase1(t *testing.T, loseEach int) (trips, pages int) {
 		ValueBytes: 1 << 22, Seat: FirstEpoch, Identity: 1}), NewOutbox()
 	for i := range Instance(window) {
 		out.Reset()
-		accept := Message{Kind: KindAccept, From: 5, Ballot: MakeBallot(1, 5), Instance: i}
+		accept := Message{Kind: wire.KindAccept, From: 5, Ballot: wire.MakeBallot(1, 5),
+			Instance: i}
 		a.Step(0, []Message{accept}, out)
 	}
 	p := NewProposer(ProposerConfig{ID: 4, Members: members, Window: window, MTU: 1472,

@@ -8,6 +8,7 @@ import (
 	"wirepaxos/paxos/internal/core/intake"
 	"wirepaxos/paxos/internal/core/link"
 	"wirepaxos/paxos/internal/core/logclock"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/phase1"
 	"wirepaxos/paxos/internal/core/pool"
 	"wirepaxos/paxos/internal/core/reconfig"
@@ -161,7 +162,7 @@ func NewProposer(cfg ProposerConfig, now Time) *Proposer {
 	stored := wire.StoredValue(cfg.MTU, cfg.MaxValue, cfg.LongBatch)
 	largest := wire.LargestBatch(cfg.MTU, stored)
 	checkValueBytes(cfg.ValueBytes, cfg.MTU, stored)
-	intake.CheckQueueBytes(cfg.QueueBytes, max(wire.Capacity(KindSubmit, cfg.MTU), largest))
+	intake.CheckQueueBytes(cfg.QueueBytes, max(wire.Capacity(wire.KindSubmit, cfg.MTU), largest))
 	p := &Proposer{cfg: cfg, largest: largest, stepped: now, clock: logclock.NewLeader(largest)}
 	g, w := &p.group, &p.window
 	p.group = group.NewView(cfg.ID, &cfg.Members, cfg.Links, cfg.Seed, group.Timers{
@@ -198,44 +199,44 @@ func (p *Proposer) Step(now Time, in []Message, out *Outbox) {
 	for i := range in {
 		m := &in[i]
 		switch m.Kind {
-		case KindSubmit:
+		case wire.KindSubmit:
 			p.election.SuspectIdleLeader(now)
 			p.onSubmit(m.From, m.Data, p.cfg.Pool.Takes(len(m.Data)), out)
-		case KindSubmitPart:
+		case wire.KindSubmitPart:
 			p.election.SuspectIdleLeader(now)
 			p.onSubmitPart(now, m, out)
-		case KindAccepted:
+		case wire.KindAccepted:
 			p.recovery.Witness.Hear(m)
 			p.onAccepted(now, m, out)
-		case KindPromise:
+		case wire.KindPromise:
 			p.onPromise(now, m, out)
-		case KindStored:
+		case wire.KindStored:
 			p.onStored(now, m, out)
-		case KindPreempted:
+		case wire.KindPreempted:
 			p.onPreempted(now, m, out)
-		case KindHeartbeat:
+		case wire.KindHeartbeat:
 			p.onHeartbeat(now, m, out)
-		case KindHeard:
+		case wire.KindHeard:
 			p.onHeard(now, m, out)
-		case KindProbed:
+		case wire.KindProbed:
 			p.onPreVoteAnswer(now, m, out)
-		case KindHandover:
+		case wire.KindHandover:
 			p.onHandover(now, m, out)
-		case KindRefused:
+		case wire.KindRefused:
 			p.onRefused(now, m, out)
-		case KindTrimmed:
+		case wire.KindTrimmed:
 			if p.group.Acceptor.Of(m.From) >= 0 {
 				p.setLow(p.lowIn(m))
 			}
-		case KindMembers:
+		case wire.KindMembers:
 			p.onMembers(now, m, out)
-		case KindHi:
+		case wire.KindHi:
 			p.recovery.Witness.Hear(m)
 			p.onHi(now, m, out)
-		case KindRecall:
+		case wire.KindRecall:
 			p.acceptors.Ledger.Answer(p.group.Acceptor.Of(m.From), m, out)
-		case KindDelete:
-			if m.Flags&FlagClient == 0 {
+		case wire.KindDelete:
+			if m.Flags&wire.FlagClient == 0 {
 				p.learners.Leases.Remove(m.From, m.FromIncarnation)
 				p.recovery.Witness.Leave(&p.group, m.From)
 			}
@@ -333,8 +334,8 @@ func (p *Proposer) tickLeading(now Time, news bool, out *Outbox) {
 		if now >= p.giveUp {
 			// No acceptor sends a value that phase 1 reported. It may not have been chosen: phase 1
 			// with another quorum will tell.
-			p.prepare(now, election.Reason{Cause: CauseRecovery, Lasted: p.group.RecoveryTimeout()},
-				out)
+			p.prepare(now, election.Reason{Cause: outbox.CauseRecovery,
+				Lasted: p.group.RecoveryTimeout()}, out)
 			if p.phase != leading { // else no ballot round is reserved: retry at the next scan
 				return
 			}

@@ -53,7 +53,7 @@ func (p *Proposer) onHeartbeat(now Time, m *Message, out *Outbox) {
 	}
 	p.election.HearLeader(now, m, out)
 	p.recovery.Doubt.Missing = 0 // that proposer has found its quorum
-	p.recovery.Witness.SeeLeader(&p.group, now, b, m.High, m.Flags&FlagTail == 0)
+	p.recovery.Witness.SeeLeader(&p.group, now, b, m.High, m.Flags&wire.FlagTail == 0)
 	p.setLow(p.lowIn(m))
 }
 
@@ -87,7 +87,7 @@ func (p *Proposer) sendHeartbeats(now Time, out *Outbox) {
 			if p.group.Proposer.Of(id) >= 0 || p.group.Acceptor.Of(id) >= 0 { // not learners
 				outbox.SendMembers(&p.group.Membership, id, out)
 			}
-			m := out.Send(KindHeartbeat, id)
+			m := out.Send(wire.KindHeartbeat, id)
 			m.Ballot = w.Ballot()
 			m.Low = w.Low()
 			m.High = w.Next()
@@ -95,7 +95,7 @@ func (p *Proposer) sendHeartbeats(now Time, out *Outbox) {
 			m.Epoch = p.group.Membership.Epoch
 			m.Age, m.Flags = now+p.clock.Ahead, flags
 			if p.followers.Lagging.Has(id) { // it gets no votes
-				m.Flags, m.High = flags|FlagTail, p.recovery.ChosenByBallot()
+				m.Flags, m.High = flags|wire.FlagTail, p.recovery.ChosenByBallot()
 			}
 		}
 	}
@@ -127,9 +127,9 @@ func (p *Proposer) onHeard(now Time, m *Message, out *Outbox) {
 // since another leader may have been elected, or if none of its proposals is chosen.
 func (p *Proposer) stillLeads(now Time, out *Outbox) bool {
 	if !p.heartbeats.CheckQuorum(now) {
-		why := election.Reason{Cause: CauseCutOff, Lasted: now - p.heartbeats.LastContact()}
+		why := election.Reason{Cause: outbox.CauseCutOff, Lasted: now - p.heartbeats.LastContact()}
 		if p.wasStalled() {
-			why = election.Reason{Cause: CauseAway, Lasted: p.gap}
+			why = election.Reason{Cause: outbox.CauseAway, Lasted: p.gap}
 		}
 		p.resign(now, why, out)
 		return false
@@ -146,7 +146,7 @@ func (p *Proposer) stillLeads(now Time, out *Outbox) bool {
 		p.cutOffs = min(p.cutOffs+1, maxCutOffs)
 	}
 	if lasted > timeout && len(p.group.Proposers) > 1 {
-		p.resign(now, election.Reason{Cause: CauseStuck, Lasted: lasted}, out)
+		p.resign(now, election.Reason{Cause: outbox.CauseStuck, Lasted: lasted}, out)
 		p.election.PreVoteAt(now + 2*p.election.RandomTimeout()) // a rival may have a better path
 		return false
 	}
@@ -164,7 +164,7 @@ func (p *Proposer) tickBottleneck(now Time, out *Outbox) {
 		return
 	}
 	var asker NodeID
-	if p.election.Why.Cause == CauseAsked {
+	if p.election.Why.Cause == outbox.CauseAsked {
 		asker = p.election.Why.Node
 	}
 	to := p.bottleneck.Successor(now, asker, func(except NodeSet) NodeID {
@@ -184,7 +184,7 @@ func (p *Proposer) resign(now Time, why election.Reason, out *Outbox) {
 	p.Counters.Resigned++
 	p.stop(now, 0, why, out)
 	p.election.PreVoteAt(now)
-	if why.Cause == CauseAway {
+	if why.Cause == outbox.CauseAway {
 		p.election.PreVoteAt(now + election.GraceBeats*p.cfg.Heartbeat)
 	}
 }
@@ -215,9 +215,9 @@ func (p *Proposer) preempted(now Time, b Ballot, out *Outbox) {
 	if p.phase == leading {
 		outbox.Emit(out, Event{Kind: EventPreempted, Ballot: p.window.Ballot(), Other: b})
 	}
-	why := election.Reason{Cause: CausePreempted, Node: b.Proposer()}
+	why := election.Reason{Cause: outbox.CausePreempted, Node: b.Proposer()}
 	if p.heartbeats.Handover.To == b.Proposer() {
-		why.Cause = CauseHandedOver
+		why.Cause = outbox.CauseHandedOver
 		p.Counters.HandedOver++
 	}
 	likelyLeader := b.Proposer()
@@ -328,7 +328,7 @@ func (p *Proposer) onHandover(now Time, m *Message, out *Outbox) {
 		return
 	}
 	if p.election.HaveRounds(out) &&
-		p.prepare(now, election.Reason{Cause: CauseAsked, Node: m.From}, out) {
+		p.prepare(now, election.Reason{Cause: outbox.CauseAsked, Node: m.From}, out) {
 		p.handed = m.Ballot
 	}
 }

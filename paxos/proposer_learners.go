@@ -2,6 +2,7 @@ package paxos
 
 import (
 	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/tracker"
 	"wirepaxos/paxos/internal/core/wire"
 )
@@ -11,7 +12,7 @@ import (
 
 // onHi registers a learner. The delivered watermark in it moves the leader's low watermark.
 func (p *Proposer) onHi(now Time, m *Message, out *Outbox) {
-	if p.group.Learner.Of(m.From) < 0 || m.Flags&FlagClient != 0 {
+	if p.group.Learner.Of(m.From) < 0 || m.Flags&wire.FlagClient != 0 {
 		return
 	}
 	if m.Epoch > p.group.Membership.Epoch { // M3: only renew the lease
@@ -30,13 +31,13 @@ func (p *Proposer) onHi(now Time, m *Message, out *Outbox) {
 			p.learners.Review(now, m, out)
 		}
 	}
-	if m.Flags&FlagGap != 0 {
+	if m.Flags&wire.FlagGap != 0 {
 		p.onGap(now, m, out)
 	}
-	if m.Flags&FlagUpdate != 0 && challenge == 0 {
+	if m.Flags&wire.FlagUpdate != 0 && challenge == 0 {
 		return
 	}
-	ok := out.Send(KindOK, m.From)
+	ok := out.Send(wire.KindOK, m.From)
 	ok.Low, ok.Question = p.window.Low(), challenge
 	if p.phase == leading {
 		ok.High = p.window.Next()
@@ -89,7 +90,7 @@ func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
 	if now < p.gapAt || awaitsRepair || p.referToPeers(m, out) {
 		return
 	}
-	if p.prepare(now, election.Reason{Cause: CauseGap, Node: m.From}, out) {
+	if p.prepare(now, election.Reason{Cause: outbox.CauseGap, Node: m.From}, out) {
 		p.gapAt = now + p.group.RecoveryTimeout()
 	}
 }
@@ -115,7 +116,7 @@ func (p *Proposer) votersAnswer(now Time, i Instance, learner NodeID) bool {
 func (p *Proposer) noteDelivered(now Time, m *Message, out *Outbox) {
 	voted := p.votedBelow(m)
 	if p.recovery.Furthest.Note(m.From, voted) && p.phase == leading && voted > p.window.Next() {
-		p.resign(now, election.Reason{Cause: CauseForgotten, Node: m.From}, out)
+		p.resign(now, election.Reason{Cause: outbox.CauseForgotten, Node: m.From}, out)
 	}
 }
 

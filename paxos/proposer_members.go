@@ -32,8 +32,8 @@ func (p *Proposer) onMembers(now Time, m *Message, out *Outbox) {
 	p.followers.MembersChanged()
 	p.acceptors.ReportStopped(out)
 	outbox.Emit(out, Event{Kind: EventMembers, Count: int(next.Epoch), Instance: next.From})
-	if p.phase != following && !p.prepare(now, election.Reason{Cause: CauseMembers}, out) {
-		p.resign(now, election.Reason{Cause: CauseMembers}, out) // no ballot round is reserved
+	if p.phase != following && !p.prepare(now, election.Reason{Cause: outbox.CauseMembers}, out) {
+		p.resign(now, election.Reason{Cause: outbox.CauseMembers}, out) // no round is reserved
 	}
 }
 
@@ -43,7 +43,7 @@ func (p *Proposer) tickMembers(now Time, out *Outbox) {
 	if !ok {
 		return
 	}
-	if next == (Change{}) {
+	if next == (wire.Change{}) {
 		p.tickRoster(now, out)
 		return
 	}
@@ -74,7 +74,7 @@ func (p *Proposer) tickRoster(now Time, out *Outbox) {
 // ChangeRoster asks for next to follow the roster of this node's learner, and reports whether the
 // request was taken. It is not unless this proposer leads and no change is under way. The request
 // is lost with the leadership, so repeat it until the learner has the result.
-func (p *Proposer) ChangeRoster(now Time, next Roster) bool {
+func (p *Proposer) ChangeRoster(now Time, next wire.Roster) bool {
 	if p.phase != leading || !p.change.RequestRoster(next) {
 		return false
 	}
@@ -90,7 +90,7 @@ func (p *Proposer) Change(now Time, leaves, joins NodeID) error {
 	if p.phase != leading {
 		return p.election.NotLeading()
 	}
-	if err := p.change.Request(now, Change{Out: leaves, In: joins}); err != nil {
+	if err := p.change.Request(now, wire.Change{Out: leaves, In: joins}); err != nil {
 		return err
 	}
 	p.heartbeats.BeatNow(now)

@@ -23,9 +23,9 @@ func TestRequestOfAnEarlierMembership(t *testing.T) {
 	p.prepare(now, election.Reason{}, out)
 	steps := func(n int) {
 		for ; n > 0; n-- {
-			kind, flags := KindHeard, uint8(0)
+			kind, flags := wire.KindHeard, uint8(0)
 			if p.phase == preparing {
-				kind, flags = KindPromise, FlagLast
+				kind, flags = wire.KindPromise, wire.FlagLast
 			}
 			var in []Message
 			for id := NodeID(1); id <= 2; id++ {
@@ -36,21 +36,21 @@ func TestRequestOfAnEarlierMembership(t *testing.T) {
 			out.Reset()
 			p.Step(now, in, out)
 			for i := range out.Now {
-				if m := &out.Now[i]; m.Kind == KindAccept {
+				if m := &out.Now[i]; m.Kind == wire.KindAccept {
 					t.Fatalf("it proposes %+v", wire.ChangeOf(m.Data[wire.ValueHeaderSize:]))
 				}
 			}
 		}
 	}
 	steps(9)
-	lost := Message{Kind: KindRefused, Reason: ReasonAmnesia, From: 3, FromIncarnation: 2}
+	lost := Message{Kind: wire.KindRefused, Reason: wire.ReasonAmnesia, From: 3, FromIncarnation: 2}
 	wire.SetAcceptorIdentity(&lost, 7)
 	p.onRefused(now, &lost, out)
 	if err := p.Change(now, 3, 3); err != nil {
 		t.Fatal(err)
 	}
-	next, _ := wire.ApplyChange(&p.group.Membership, &Change{Epoch: 2, Out: 3, In: 3, Identity: 7},
-		0, 0)
+	next, _ := wire.ApplyChange(&p.group.Membership, &wire.Change{Epoch: 2, Out: 3, In: 3,
+		Identity: 7}, 0, 0)
 	told := NewOutbox()
 	outbox.SendMembers(&next, 4, told)
 	p.Step(now, told.Now, out)

@@ -37,7 +37,7 @@ func (p *Proposer) tickPreparing(now Time, out *Outbox) {
 		return
 	}
 	if now >= p.giveUp {
-		why := election.Reason{Cause: CauseUnanswered, Lasted: p.election.Phase1Timeout()}
+		why := election.Reason{Cause: outbox.CauseUnanswered, Lasted: p.election.Phase1Timeout()}
 		p.stop(now, 0, why, out)
 		p.election.NoteTimeout(now)
 		return
@@ -82,14 +82,14 @@ func (p *Proposer) tryLead(now Time, out *Outbox) {
 	if p.recovery.AwaitsVoters(now) {
 		p.giveUp = now + p.election.Phase1Timeout()
 		if p.recovery.YieldsTurn(now) {
-			p.stop(now, 0, election.Reason{Cause: CauseUnanswered,
+			p.stop(now, 0, election.Reason{Cause: outbox.CauseUnanswered,
 				Lasted: p.election.Phase1Timeout()}, out)
 			p.election.PreVoteAt(now + 2*p.election.RandomTimeout())
 		}
 		return
 	}
 	if !p.recovery.Remembers(out) {
-		why := election.Reason{Cause: CauseForgotten, Node: p.recovery.Furthest.Learner}
+		why := election.Reason{Cause: outbox.CauseForgotten, Node: p.recovery.Furthest.Learner}
 		p.stop(now, 0, why, out)
 		p.election.PreVoteAt(now + p.election.RandomTimeout())
 		return
@@ -118,7 +118,7 @@ func (p *Proposer) skippable() Instance {
 	for _, id := range p.learners.Leases.Live() {
 		e := &p.learners.Leases.Of[id]
 		if e.Lagging && !p.learners.Copies.Excused.Has(id) &&
-			p.window.Low() >= p.group.Membership.From && p.election.Why.Cause != CauseGap {
+			p.window.Low() >= p.group.Membership.From && p.election.Why.Cause != outbox.CauseGap {
 			return max(p.window.Low(),
 				min(p.learners.Leases.Of[p.cfg.ID].Delivered, p.recovery.Reported))
 		}

@@ -172,7 +172,7 @@ func (p *Proposer) onRefused(now Time, m *Message, out *Outbox) {
 	if k < 0 {
 		return
 	}
-	if m.Reason == ReasonNone { // its answer to a heartbeat waits for a slow disk
+	if m.Reason == wire.ReasonNone { // its answer to a heartbeat waits for a slow disk
 		if m.Ballot == p.window.Ballot() && m.FromSeat == p.group.Current[k] && !p.wasStalled() {
 			p.heartbeats.NoteSlowDisk(now, k)
 		}
@@ -183,13 +183,13 @@ func (p *Proposer) onRefused(now Time, m *Message, out *Outbox) {
 	p.acceptors.NoteRefusal(now, k)
 	p.note(now, k, m, out)
 	switch m.Reason {
-	case ReasonOutOfWindow:
+	case wire.ReasonOutOfWindow:
 		p.heartbeats.NoteBackpressure()
-	case ReasonStoreFull:
+	case wire.ReasonStoreFull:
 		p.heartbeats.NoteBackpressure()
 		p.window.NoteFull(now)
 		p.learners.ReportFull(now, m, out)
-	case ReasonConflict:
+	case wire.ReasonConflict:
 		outbox.Emit(out,
 			Event{Kind: EventConflict, Node: m.From, Instance: m.Instance, Ballot: m.Ballot})
 	}

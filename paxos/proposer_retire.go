@@ -56,7 +56,7 @@ func (p *Proposer) referToPeers(gap *Message, out *Outbox) bool {
 	if open == gap.Instance || !p.learners.Copies.TakesSnapshots(gap.From) {
 		return false
 	}
-	ok := out.Send(KindOK, gap.From)
+	ok := out.Send(wire.KindOK, gap.From)
 	ok.Low = open
 	ok.High = p.window.Next()
 	return true

@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos/internal/core/election"
 	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/window"
 )
 
 // Leading returns this proposer's ballot, and reports whether it believes that it leads. That is
@@ -18,7 +19,7 @@ func (p *Proposer) HasLeader(now, within Time) bool {
 }
 
 // Took returns the histogram of commit latency: from an instance's proposal until it was chosen.
-func (p *Proposer) Took() *Times { return &p.window.Took }
+func (p *Proposer) Took() *window.Times { return &p.window.Took }
 
 // Low returns the low watermark.
 func (p *Proposer) Low() Instance { return p.window.Low() }

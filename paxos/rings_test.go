@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
 )
 
@@ -21,7 +22,7 @@ func TestAcceptorCountsStoredInstances(t *testing.T) {
 		skip, next := []int{0, 20}[round%2], Instance(0) // percent of instances that are missing
 		for range 200 {
 			if rng.Intn(100) >= skip {
-				m := acceptOf(MakeBallot(1, 4), next, []byte("something"))
+				m := acceptOf(wire.MakeBallot(1, 4), next, []byte("something"))
 				m.Low = a.low
 				out.Reset()
 				a.Step(0, []Message{m}, out)
@@ -53,7 +54,7 @@ func TestAcceptorCountsStoredInstances(t *testing.T) {
 func TestStoredIsUnchangedForTheWholeStep(t *testing.T) {
 	a := NewAcceptor(AcceptorConfig{ID: 1, Seat: FirstEpoch, Members: single, Window: 64,
 		ValueBytes: 2048, MTU: 280})
-	out, b := NewOutbox(), MakeBallot(1, 4)
+	out, b := NewOutbox(), wire.MakeBallot(1, 4)
 	accept := func(i Instance, fill byte, low Instance) Message {
 		m := acceptOf(b, i, bytes.Repeat([]byte{fill}, 150))
 		m.Low = low
@@ -63,8 +64,8 @@ func TestStoredIsUnchangedForTheWholeStep(t *testing.T) {
 		out.Reset()
 		a.Step(0, []Message{accept(i, byte('a'+i), 0)}, out)
 	}
-	burst := []Message{{Kind: KindRepeat, From: 6, Instance: 0, Until: 8, Flags: FlagValues},
-		{Kind: KindHeartbeat, From: 4, Ballot: b, Low: 8, High: 8}}
+	burst := []Message{{Kind: wire.KindRepeat, From: 6, Instance: 0, Until: 8,
+		Flags: wire.FlagValues}, {Kind: wire.KindHeartbeat, From: 4, Ballot: b, Low: 8, High: 8}}
 	for i := range Instance(12) {
 		burst = append(burst, accept(8+i, 'X', 8))
 	}
@@ -72,7 +73,7 @@ func TestStoredIsUnchangedForTheWholeStep(t *testing.T) {
 	a.Step(0, burst, out)
 	shown := 0
 	for _, m := range out.After {
-		if m.Kind == KindStored {
+		if m.Kind == wire.KindStored {
 			shown++
 			if !bytes.Equal(m.Data, bytes.Repeat([]byte{byte('a' + m.Instance)}, 150)) {
 				t.Errorf("instance %d is shown as %q", m.Instance, m.Data[:8])
@@ -98,7 +99,7 @@ func TestReplacedValuesAreCompacted(t *testing.T) {
 	out := NewOutbox()
 	for round := range uint64(200) {
 		i := Instance(min(round, 1)) // instance 0 once, then instance 1 again and again
-		m := acceptOf(MakeBallot(1+round, 4), i, bytes.Repeat([]byte{byte(round)}, 150))
+		m := acceptOf(wire.MakeBallot(1+round, 4), i, bytes.Repeat([]byte{byte(round)}, 150))
 		for try := range 2 {
 			out.Reset()
 			a.Step(0, []Message{m}, out)
@@ -111,7 +112,7 @@ func TestReplacedValuesAreCompacted(t *testing.T) {
 		}
 	}
 	out.Reset()
-	a.Step(0, []Message{{Kind: KindRepeat, From: 6, Until: 2, Flags: FlagValues}}, out)
+	a.Step(0, []Message{{Kind: wire.KindRepeat, From: 6, Until: 2, Flags: wire.FlagValues}}, out)
 	for _, m := range out.After {
 		if want := byte(199 * m.Instance); !bytes.Equal(m.Data, bytes.Repeat([]byte{want}, 150)) {
 			t.Errorf("instance %d: %v", m.Instance, m.Data)
@@ -136,25 +137,25 @@ func TestAcceptIsUnchangedForTheWholeStep(t *testing.T) {
 		p.Step(1e9, in, out)
 	}
 	value := func(n uint64) []byte { return batchOf(n, 120, byte('a'+n)) }
-	p.prepare(1e9, election.Reason{Cause: CauseFirst}, out)
-	reported, b := value(1), MakeBallot(1, 4)
+	p.prepare(1e9, election.Reason{Cause: outbox.CauseFirst}, out)
+	reported, b := value(1), wire.MakeBallot(1, 4)
 	e := make([]byte, wire.PromiseEntrySize)
 	wire.PutPromiseEntry(e, wire.PromiseEntry{Ballot: b, Digest: wire.Digest(reported),
 		Length: uint32(len(reported))})
-	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: MakeBallot(5, 4), Until: 1,
-		Flags: FlagLast, Data: e}, heard(MakeBallot(5, 4), 1e9))
+	step(Message{Kind: wire.KindPromise, FromSeat: 1, From: 1, Ballot: wire.MakeBallot(5, 4),
+		Until: 1, Flags: wire.FlagLast, Data: e}, heard(wire.MakeBallot(5, 4), 1e9))
 	in := []Message{
-		{Kind: KindStored, FromSeat: 1, From: 1, Ballot: b, Total: uint32(len(reported)),
+		{Kind: wire.KindStored, FromSeat: 1, From: 1, Ballot: b, Total: uint32(len(reported)),
 			Data: reported},
-		{Kind: KindTrimmed, From: 1, Low: 1},
+		{Kind: wire.KindTrimmed, From: 1, Low: 1},
 	}
 	for n := range uint64(8) {
-		in = append(in, Message{Kind: KindSubmit, From: 50, Data: value(2 + n)})
+		in = append(in, Message{Kind: wire.KindSubmit, From: 50, Data: value(2 + n)})
 	}
 	step(in...)
 	shown := map[Instance]bool{}
 	for _, m := range out.Now {
-		if m.Kind != KindAccept {
+		if m.Kind != wire.KindAccept {
 			continue
 		}
 		shown[m.Instance] = true

@@ -11,8 +11,8 @@ import (
 	"wirepaxos/paxos/internal/core/wire"
 )
 
-func rosterOf(version uint32, ids ...NodeID) Roster {
-	r := Roster{Version: version}
+func rosterOf(version uint32, ids ...NodeID) wire.Roster {
+	r := wire.Roster{Version: version}
 	for _, id := range ids { // long enough to take several entries of a checkpoint
 		r = r.With(wire.Replica{Node: id, Address: fmt.Sprint(strings.Repeat("n", 90), id)})
 	}
@@ -80,7 +80,7 @@ func shrinking() (before, after Members) {
 func voteOf(id NodeID, b Ballot, i Instance) []Message {
 	list := make([]byte, wire.AcceptedEntrySize)
 	wire.PutAcceptedRange(list, wire.AcceptedRange{First: i, Count: 1})
-	return []Message{{Kind: KindAccepted, From: id, FromSeat: FirstEpoch, FromIncarnation: 1,
+	return []Message{{Kind: wire.KindAccepted, From: id, FromSeat: FirstEpoch, FromIncarnation: 1,
 		Ballot: b, Data: list}}
 }
 
@@ -90,7 +90,7 @@ func TestLearnerCountsVotesAcrossANewList(t *testing.T) {
 	l := NewLearner(LearnerConfig{ID: 6, Members: before, Window: 64, ValueBytes: 1 << 20,
 		MTU: 512, Lease: 1e9, Retry: 1e6, Repair: 1e6}, 0)
 	out := NewOutbox()
-	b := MakeBallot(1, 4)
+	b := wire.MakeBallot(1, 4)
 	l.Step(1, voteOf(2, b, 0), out)
 	l.SetMembers(after)
 	for _, c := range []struct {
@@ -114,11 +114,11 @@ func TestProposerCountsAcrossANewList(t *testing.T) {
 	p.prepare(1, election.Reason{}, out)
 	b := p.window.Ballot()
 	promise := func(id NodeID) []Message {
-		return []Message{{Kind: KindPromise, Flags: FlagLast, From: id, FromSeat: FirstEpoch,
-			FromIncarnation: 1, Ballot: b}}
+		return []Message{{Kind: wire.KindPromise, Flags: wire.FlagLast, From: id,
+			FromSeat: FirstEpoch, FromIncarnation: 1, Ballot: b}}
 	}
-	p.Step(2, append(promise(2), Message{Kind: KindRefused, Reason: ReasonOutOfWindow, From: 3,
-		FromSeat: FirstEpoch, FromIncarnation: 1}), out)
+	p.Step(2, append(promise(2), Message{Kind: wire.KindRefused, Reason: wire.ReasonOutOfWindow,
+		From: 3, FromSeat: FirstEpoch, FromIncarnation: 1}), out)
 	p.SetMembers(after)
 	if p.Step(3, promise(2), out); p.phase != preparing {
 		t.Fatal("it leads by the promise of one acceptor")

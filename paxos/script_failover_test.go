@@ -35,8 +35,8 @@ func (s *script) stepRole(r stepper, out *Outbox, in []Message) {
 	}
 	var answers []Message
 	for i := range out.Now {
-		if m := &out.Now[i]; m.Kind == KindProbe {
-			answers = append(answers, Message{Kind: KindProbed, From: m.To, FromIncarnation: 1,
+		if m := &out.Now[i]; m.Kind == wire.KindProbe {
+			answers = append(answers, Message{Kind: wire.KindProbed, From: m.To, FromIncarnation: 1,
 				FromSeat: 1, Sent: m.Sent, Age: wire.Never})
 		}
 	}
@@ -57,12 +57,12 @@ func (s *script) alone(p *Proposer) {
 // aside reports whether a message is only about who leads. It clears such fields in other messages.
 func (s *script) aside(m *Message) bool {
 	switch m.Kind {
-	case KindProbe:
+	case wire.KindProbe:
 		return true
-	case KindHeartbeat:
+	case wire.KindHeartbeat:
 		m.Sent = 0
 		return slices.Contains(s.group.members.Acceptors, m.To)
-	case KindReply:
+	case wire.KindReply:
 		m.Leader = 0
 	}
 	return false

@@ -32,7 +32,7 @@ func (s *script) members(t *testing.T, d *datadriven.TestData) {
 
 // parseChange parses "3:change:2/8#7": in epoch 3 node 2 leaves, and node 8 joins with identity 7.
 func parseChange(parts []string) Value {
-	c := Change{Epoch: Epoch(nodeOf(parts[0]))}
+	c := wire.Change{Epoch: Epoch(nodeOf(parts[0]))}
 	out, in, _ := strings.Cut(parts[2], "/")
 	in, identity, _ := strings.Cut(in, "#")
 	c.Out = nodeOf(out)
@@ -53,14 +53,14 @@ func formatChange(b []byte) string {
 func parseVoters(text string) ([]byte, error) {
 	m := Membership{}
 	for _, word := range strings.Split(text, ",") {
-		v := Voter{Before: word[0] != '+', Now: word[0] != '-'}
+		v := wire.Voter{Before: word[0] != '+', Now: word[0] != '-'}
 		if n, err := fmt.Sscanf(strings.TrimLeft(word, "+-"), "%d.%d#%d", &v.Node, &v.Seat,
 			&v.Identity); n < 2 {
 			return nil, fmt.Errorf("want [+|-]NODE.SEAT[#IDENTITY]: %w", err)
 		}
 		wire.AddVoter(&m, v)
 	}
-	b := make([]byte, MembershipBytes)
+	b := make([]byte, wire.MembershipBytes)
 	return b[:wire.EncodeVoters(&m, b)], nil
 }
 
@@ -85,7 +85,7 @@ func formatVoters(m *Message) string {
 
 // formatEpoch writes the epoch that a message names, and of Members all else.
 func formatEpoch(m *Message) string {
-	if m.Kind != KindMembers {
+	if m.Kind != wire.KindMembers {
 		return fmt.Sprintf("epoch=%d", m.Epoch)
 	}
 	return fmt.Sprintf("epoch=%d low=%d instance=%d voters=%s", m.Epoch, m.Low, m.Instance,

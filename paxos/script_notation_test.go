@@ -20,8 +20,9 @@ func nodeOf(text string) NodeID {
 	return NodeID(n)
 }
 
-var flagNames = map[string]uint8{"last": FlagLast, "values": FlagValues, "update": FlagUpdate,
-	"client": FlagClient, "gap": FlagGap, "away": FlagAway, "tail": FlagTail, "plain": FlagPlain,
+var flagNames = map[string]uint8{"last": wire.FlagLast, "values": wire.FlagValues,
+	"update": wire.FlagUpdate, "client": wire.FlagClient, "gap": wire.FlagGap,
+	"away": wire.FlagAway, "tail": wire.FlagTail, "plain": wire.FlagPlain,
 	"restarted": wire.FlagRestarted, "new": wire.FlagNew, "doubt": wire.FlagDoubt,
 	"candidate": wire.FlagCandidate, "recorded": wire.FlagRecorded,
 	"rolled-back": wire.FlagRolledBack, "ping": wire.FlagPing}
@@ -61,7 +62,7 @@ func parseMessage(line string) (m Message, err error) {
 			return m, fmt.Errorf("%s: %w", w, err)
 		}
 	}
-	if m.Kind == KindAccept || m.Kind == KindStored || m.Kind == KindSubmitPart {
+	if m.Kind == wire.KindAccept || m.Kind == wire.KindStored || m.Kind == wire.KindSubmitPart {
 		m.Total = uint32(len(m.Data))
 	}
 	if piece != "" {
@@ -78,7 +79,7 @@ func cutPiece(m *Message, text string) error {
 	if _, err := fmt.Sscanf(text, "%d+%d", &at, &n); err != nil || at+n > len(m.Data) {
 		return fmt.Errorf("piece=%s of %d bytes", text, len(m.Data))
 	}
-	if m.Kind == KindSubmitPart {
+	if m.Kind == wire.KindSubmitPart {
 		var v Value
 		NextValue(m.Data, &v)
 		m.Client = v.Client
@@ -143,8 +144,8 @@ func parseField(m *Message, key, value string) (err error) {
 		if r < 0 {
 			return fmt.Errorf("no reason %q", value)
 		}
-		m.Reason = Reason(r)
-		if m.Reason == ReasonAmnesia {
+		m.Reason = wire.Reason(r)
+		if m.Reason == wire.ReasonAmnesia {
 			m.FromSeat = 0
 		}
 	case "batch":
@@ -177,7 +178,7 @@ func parseBallot(text string) (Ballot, error) {
 	var round uint64
 	var node NodeID
 	_, err := fmt.Sscanf(text, "%d.%d", &round, &node)
-	return MakeBallot(round, node), err
+	return wire.MakeBallot(round, node), err
 }
 
 // parseBatch parses values as "CLIENT[.GENERATION]:SEQUENCE[/OLDEST]:BYTES,…", opens as "9:open:7"
@@ -289,9 +290,9 @@ func formatMessage(m *Message) string {
 		field("%s", formatEpoch(m))
 	}
 	switch m.Kind {
-	case KindPrepare:
+	case wire.KindPrepare:
 		field("instance=%d", m.Instance)
-	case KindPromise:
+	case wire.KindPromise:
 		field("instance=%d until=%d low=%d", m.Instance, m.Until, m.Low)
 		if m.Promised != 0 {
 			field("promised=%v age=%d", m.Promised, m.Age/1e6)
@@ -300,34 +301,35 @@ func formatMessage(m *Message) string {
 			e := wire.PromiseEntryAt(list)
 			field("holds=%d@%v (%d bytes)", e.Instance, e.Ballot, e.Length)
 		}
-	case KindPreempted:
+	case wire.KindPreempted:
 		field("promised=%v instance=%d", m.Promised, m.Instance)
-	case KindAccept, KindStored:
+	case wire.KindAccept, wire.KindStored:
 		field("instance=%d low=%d %s", m.Instance, m.Low, formatValue(m))
-	case KindAccepted:
+	case wire.KindAccepted:
 		field("votes=%s", formatRanges(m.Data))
-	case KindHeartbeat:
+	case wire.KindHeartbeat:
 		field("%s", formatHeartbeat(m))
-	case KindHeard, KindProbe, KindProbed, KindRead, KindReadMark, KindWord:
+	case wire.KindHeard, wire.KindProbe, wire.KindProbed, wire.KindRead, wire.KindReadMark,
+		wire.KindWord:
 		field("%s", formatAnswer(m))
-	case KindBusy:
+	case wire.KindBusy:
 		field("reason=%s leader=%d first=%d:%d", m.Reason, m.Leader, m.Client, m.Sequence)
-	case KindRefused:
+	case wire.KindRefused:
 		field("instance=%d reason=%s%s", m.Instance, m.Reason, formatIdentity(m))
-	case KindHi, KindOK:
+	case wire.KindHi, wire.KindOK:
 		field("%s", formatRegistration(m))
-	case KindRepeat:
+	case wire.KindRepeat:
 		field("instance=%d until=%d", m.Instance, m.Until)
-	case KindTrimmed:
+	case wire.KindTrimmed:
 		field("low=%d", m.Low)
-	case KindReply:
+	case wire.KindReply:
 		for r, rest, ok := NextReplyRange(m.Data); ok; r, rest, ok = NextReplyRange(rest) {
 			field("%s:%d+%d=%v", formatClient(r.Client, r.Generation), r.First, r.Count, r.Status)
 		}
 		if m.Leader != 0 {
 			field("leader=%d", m.Leader)
 		}
-	case KindSession:
+	case wire.KindSession:
 		field("client=%d token=%d generation=%d sequence=%d: %v", m.Client, m.Token, m.Generation,
 			m.Sequence, m.Status)
 	}
@@ -342,21 +344,21 @@ func formatMessage(m *Message) string {
 // flagsOf returns the names that the flags have in a kind of message.
 func flagsOf(kind Kind) []string {
 	names := []string{"last", "values", "update", "client", "gap", "away", "tail", "plain"}
-	if kind == KindPromise || kind == KindReadMark || kind == KindHeartbeat {
+	if kind == wire.KindPromise || kind == wire.KindReadMark || kind == wire.KindHeartbeat {
 		names[1] = "new"
 		names[2] = "restarted"
 		names[4] = "doubt"
 	}
-	if kind == KindPromise || kind == KindReadMark {
+	if kind == wire.KindPromise || kind == wire.KindReadMark {
 		names[5] = "rolled-back"
 	}
-	if kind == KindRead {
+	if kind == wire.KindRead {
 		names[2] = "ping"
 	}
-	if kind == KindRecall || kind == KindWord {
+	if kind == wire.KindRecall || kind == wire.KindWord {
 		names[1] = "recorded"
 	}
-	if kind == KindProbed {
+	if kind == wire.KindProbed {
 		names[6] = "candidate"
 	}
 	return names
@@ -375,7 +377,7 @@ func formatHeartbeat(m *Message) string {
 
 func formatRegistration(m *Message) string {
 	text := fmt.Sprintf("low=%d high=%d", m.Low, m.High)
-	if m.Kind == KindHi {
+	if m.Kind == wire.KindHi {
 		text = fmt.Sprintf("instance=%d lease=%d%s", m.Instance, m.LeaseMs, formatLevels(m))
 	}
 	if m.Leader != 0 {
@@ -390,15 +392,15 @@ func formatRegistration(m *Message) string {
 // formatAnswer writes the fields of requests to acceptors, and of the answers.
 func formatAnswer(m *Message) string {
 	switch m.Kind {
-	case KindRead:
+	case wire.KindRead:
 		return fmt.Sprintf("token=%d", m.Token)
-	case KindReadMark:
+	case wire.KindReadMark:
 		return fmt.Sprintf("high=%d token=%d", m.High, m.Token)
-	case KindWord:
+	case wire.KindWord:
 		return fmt.Sprintf("token=%d sequence=%d generation=%d", m.Token, m.Sequence, m.Generation)
 	}
 	text := fmt.Sprintf("sent=%d", m.Sent/1e6)
-	if m.Kind != KindProbed {
+	if m.Kind != wire.KindProbed {
 		return text + formatIdentity(m)
 	}
 	if m.Age == wire.Never {

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Each script under testdata shows one rule of the protocol: it gives roles messages and time, and
@@ -268,7 +269,7 @@ func resumeLog(t *testing.T, d *datadriven.TestData, a *Acceptor, out *Outbox) {
 	out.Log, out.Room = make([]Record, 0, 64), 1<<30
 	a.Restore(LogState{Seat: a.Seat(), Identity: 1, Members: a.Members()})
 	if d.HasArg("promised") {
-		a.promised = MakeBallot(1, 4)
+		a.promised = wire.MakeBallot(1, 4)
 	}
 	a.Recall(group, 10e6)
 }
@@ -374,7 +375,7 @@ func (s *script) tell(out *Outbox) {
 	}
 	for i := range out.Now {
 		m := out.Now[i]
-		if m.Kind == KindHeartbeat && !s.group.clock {
+		if m.Kind == wire.KindHeartbeat && !s.group.clock {
 			m.Age = 0
 		}
 		if s.group.failover || !s.aside(&m) {
@@ -383,7 +384,7 @@ func (s *script) tell(out *Outbox) {
 	}
 	for i := range out.After {
 		m := out.After[i]
-		if m.Kind == KindPromise && !s.group.clock {
+		if m.Kind == wire.KindPromise && !s.group.clock {
 			m.Promised = 0
 		}
 		fmt.Fprintf(&s.said, "to %d, once stored: %s\n", m.To, formatMessage(&m))

@@ -39,7 +39,7 @@ func batchOf(sequence uint64, size int, fill byte) []byte {
 
 // acceptOf returns an Accept of a whole batch by the ballot's proposer.
 func acceptOf(b Ballot, i Instance, batch []byte) Message {
-	return Message{Kind: KindAccept, From: b.Proposer(), Ballot: b, Instance: i,
+	return Message{Kind: wire.KindAccept, From: b.Proposer(), Ballot: b, Instance: i,
 		Total: uint32(len(batch)), Data: batch}
 }
 
@@ -47,22 +47,22 @@ func acceptOf(b Ballot, i Instance, batch []byte) Message {
 func votesOf(from NodeID, b Ballot, first Instance, count uint32) Message {
 	list := make([]byte, wire.AcceptedEntrySize)
 	wire.PutAcceptedRange(list, wire.AcceptedRange{First: first, Count: count})
-	return Message{Kind: KindAccepted, FromSeat: 1, From: from, Ballot: b, Data: list}
+	return Message{Kind: wire.KindAccepted, FromSeat: 1, From: from, Ballot: b, Data: list}
 }
 
 // heard returns acceptor 1's answer to a heartbeat.
 func heard(b Ballot, sent Time) Message {
-	return Message{Kind: KindHeard, FromSeat: 1, From: 1, Ballot: b, Sent: sent}
+	return Message{Kind: wire.KindHeard, FromSeat: 1, From: 1, Ballot: b, Sent: sent}
 }
 
 // chosen returns what lets a learner of the group deliver a batch.
 func chosen(i Instance, batch []byte) []Message {
-	b := MakeBallot(1, 4)
+	b := wire.MakeBallot(1, 4)
 	return []Message{acceptOf(b, i, batch), votesOf(1, b, i, 1)}
 }
 
 // openSession opens a client's session at a learner, as if that had been chosen long ago.
 func openSession(l *Learner, c ClientID) {
-	v := Value{Client: c, Kind: ValueOpen, Data: make([]byte, TokenSize)}
+	v := Value{Client: c, Kind: ValueOpen, Data: make([]byte, wire.TokenSize)}
 	l.sessions.Change(&v, l.window.Next())
 }

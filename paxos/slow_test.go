@@ -1,6 +1,10 @@
 package paxos
 
-import "testing"
+import (
+	"testing"
+
+	"wirepaxos/paxos/internal/core/wire"
+)
 
 // loseLearner drives a group whose second learner gets no values for 90 ms, while the others get
 // more than the window holds. With deaf set, that learner is cut off altogether. stalled is the
@@ -19,7 +23,7 @@ func loseLearner(t *testing.T, c benchConfig, deaf bool) (b *bench, leader *Prop
 	b.run(2e6, func() bool { return false })
 	b.cut[slow] = deaf
 	b.drops = func(_ NodeID, m *Message) bool {
-		return m.To == slow && (m.Kind == KindAccept || m.Kind == KindStored)
+		return m.To == slow && (m.Kind == wire.KindAccept || m.Kind == wire.KindStored)
 	}
 	leader = b.proposers[b.members.Proposers[0]]
 	until := b.now + 90e6

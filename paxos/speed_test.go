@@ -76,7 +76,7 @@ func speedAccepts(to NodeID, perFrame int) (frames [][]byte) {
 				Oldest: uint64(max(1, i-50)), Generation: 1, Node: 6,
 				Data: make([]byte, speedValue)})
 			w.Append(&Message{
-				Kind: KindAccept, Ballot: MakeBallot(1, 4), Instance: Instance(i),
+				Kind: wire.KindAccept, Ballot: wire.MakeBallot(1, 4), Instance: Instance(i),
 				Low: Instance(max(0, i-100)), Total: uint32(len(value)), Data: value,
 			})
 			i++
@@ -255,8 +255,8 @@ func BenchmarkLearner(b *testing.B) {
 			}, 0)
 			openSession(l, 9)
 			out := NewOutbox()
-			l.Step(0, []Message{{Kind: KindHi, From: 6, Flags: FlagClient, FromIncarnation: 1,
-				FromSeat: 1, LeaseMs: 600_000}}, out)
+			l.Step(0, []Message{{Kind: wire.KindHi, From: 6, Flags: wire.FlagClient,
+				FromIncarnation: 1, FromSeat: 1, LeaseMs: 600_000}}, out)
 			session := *l.sessions.Of(9)
 			all := make([]Message, 0, speedRound)
 			for _, f := range speedAccepts(5, 8) {
@@ -278,8 +278,8 @@ func BenchmarkLearner(b *testing.B) {
 				wire.PutAcceptedRange(votes,
 					wire.AcceptedRange{First: Instance(n), Count: uint32(burst)})
 				for _, id := range speedMembers.Acceptors {
-					in = append(in, Message{Kind: KindAccepted, FromSeat: 1, From: id,
-						Ballot: MakeBallot(1, 4), Data: votes})
+					in = append(in, Message{Kind: wire.KindAccepted, FromSeat: 1, From: id,
+						Ballot: wire.MakeBallot(1, 4), Data: votes})
 				}
 				out.Reset()
 				l.Step(1, in, out)
@@ -322,11 +322,12 @@ func BenchmarkProposer(b *testing.B) {
 							Count: uint32(s.proposer.window.Next() - from)})
 					in = in[:0]
 					for _, id := range s.members.Acceptors {
-						in = append(in, Message{Kind: KindAccepted, From: id, FromIncarnation: 1,
-							FromSeat: 1, Ballot: s.proposer.window.Ballot(), Data: votes})
+						in = append(in, Message{Kind: wire.KindAccepted, From: id,
+							FromIncarnation: 1, FromSeat: 1, Ballot: s.proposer.window.Ballot(),
+							Data: votes})
 					}
 					if s.proposer.window.Next()-s.proposer.window.Low() > 1<<11 {
-						in = append(in, Message{Kind: KindHi, Flags: FlagUpdate, From: 5,
+						in = append(in, Message{Kind: wire.KindHi, Flags: wire.FlagUpdate, From: 5,
 							FromIncarnation: 1, FromSeat: 1, Instance: s.proposer.window.Chosen(),
 							LeaseMs: 600_000})
 					}
@@ -347,8 +348,8 @@ func BenchmarkProposer(b *testing.B) {
 func BenchmarkApply(b *testing.B) {
 	for _, clients := range []int{1, 64, 4096} {
 		b.Run(fmt.Sprintf("clients=%d", clients), func(b *testing.B) {
-			t := session.NewTable(MaxSessions, SessionIdle)
-			token := make([]byte, TokenSize)
+			t := session.NewTable(MaxSessions, wire.SessionIdle)
+			token := make([]byte, wire.TokenSize)
 			values := make([]Value, clients)
 			for c := range values {
 				open := Value{Client: ClientID(c)*0x9e3779b97f4a7c15 + 1,
@@ -374,16 +375,17 @@ func BenchmarkApply(b *testing.B) {
 
 // BenchmarkCodec measures decoding and encoding one message.
 func BenchmarkCodec(b *testing.B) {
-	ballot := MakeBallot(1, 4)
+	ballot := wire.MakeBallot(1, 4)
 	for _, c := range []struct {
 		name string
 		m    Message
 	}{
-		{"accept", Message{Kind: KindAccept, Ballot: ballot, Total: 88, Data: make([]byte, 88)}},
-		{"accepted", Message{Kind: KindAccepted, FromSeat: 1, Ballot: ballot,
+		{"accept", Message{Kind: wire.KindAccept, Ballot: ballot, Total: 88,
+			Data: make([]byte, 88)}},
+		{"accepted", Message{Kind: wire.KindAccepted, FromSeat: 1, Ballot: ballot,
 			Data: make([]byte, wire.AcceptedEntrySize)}},
-		{"submit", Message{Kind: KindSubmit, Data: make([]byte, 88)}},
-		{"reply", Message{Kind: KindReply, Data: make([]byte, wire.ReplyEntrySize)}},
+		{"submit", Message{Kind: wire.KindSubmit, Data: make([]byte, 88)}},
+		{"reply", Message{Kind: wire.KindReply, Data: make([]byte, wire.ReplyEntrySize)}},
 	} {
 		frame := frameOf(4, SetOf(1), c.m)
 		b.Run("decode/"+c.name, func(b *testing.B) {
@@ -433,7 +435,7 @@ func BenchmarkFrame(b *testing.B) {
 		Seat: FirstEpoch}
 	for _, n := range []int{72, 168, speedMTU} {
 		frame := frameOf(4, SetOf(1),
-			Message{Kind: KindSubmit,
+			Message{Kind: wire.KindSubmit,
 				Data: make([]byte, min(n, benchMTU)-FrameHeaderSize-wire.MessageHeaderSize)})
 		b.Run(fmt.Sprintf("parse/%d", n), func(b *testing.B) {
 			timed(b, func() {
@@ -445,7 +447,7 @@ func BenchmarkFrame(b *testing.B) {
 		b.Run(fmt.Sprintf("write/%d", n), func(b *testing.B) {
 			var w, full FrameWriter
 			full.Start(frame, h)
-			full.Append(&Message{Kind: KindSubmit,
+			full.Append(&Message{Kind: wire.KindSubmit,
 				Data: frame[FrameHeaderSize+wire.MessageHeaderSize:]})
 			timed(b, func() {
 				w.Start(frame, h)
@@ -475,7 +477,7 @@ func (s *steady) framed(b *testing.B, w *speedWriter) {
 	s.fill()
 	for rest := s.submit; len(rest) > 0; {
 		n := min(len(rest), perSubmit*(ValueOverhead+speedValue))
-		w.submit[0] = Message{Kind: KindSubmit, To: 4, Data: rest[:n]}
+		w.submit[0] = Message{Kind: wire.KindSubmit, To: 4, Data: rest[:n]}
 		w.write(b, 6, w.submit[:])
 		rest = rest[n:]
 	}
@@ -539,10 +541,10 @@ func BenchmarkGroup(b *testing.B) {
 // BenchmarkSessions measures a value of one of many sessions, and a new session that replaces an
 // old one in a full table.
 func BenchmarkSessions(b *testing.B) {
-	table := session.NewTable(MaxSessions, SessionIdle)
+	table := session.NewTable(MaxSessions, wire.SessionIdle)
 	for c := range ClientID(MaxSessions) {
-		table.Change(&Value{Client: c * 0x9e3779b9, Kind: ValueOpen, Data: make([]byte, TokenSize)},
-			0)
+		table.Change(&Value{Client: c * 0x9e3779b9, Kind: ValueOpen,
+			Data: make([]byte, wire.TokenSize)}, 0)
 	}
 	b.Run("value", func(b *testing.B) {
 		cpu := startCPU()
@@ -557,9 +559,9 @@ func BenchmarkSessions(b *testing.B) {
 	b.Run("newcomer", func(b *testing.B) {
 		cpu := startCPU()
 		for i := range b.N {
-			at := SessionIdle * Instance(1+i)
+			at := wire.SessionIdle * Instance(1+i)
 			table.Change(&Value{Client: ClientID(i) << 40, Kind: ValueOpen,
-				Data: make([]byte, TokenSize)}, at)
+				Data: make([]byte, wire.TokenSize)}, at)
 		}
 		cpu.report(b, float64(b.N))
 	})

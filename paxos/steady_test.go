@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos/internal/core/election"
 	"wirepaxos/paxos/internal/core/session"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // steady is a group in steady state without a network: a client's values flow through one leader,
@@ -56,7 +57,7 @@ func newSteady(tb testing.TB, perSubmit, size int, batch BatchMode) *steady {
 		s.inbox[i] = make([]Message, 0, 1<<12)
 	}
 	s.submit = make([]byte, perSubmit*(ValueOverhead+size))
-	s.tell(5, Message{Kind: KindHi, From: 6, To: 5, Flags: FlagClient, FromIncarnation: 1,
+	s.tell(5, Message{Kind: wire.KindHi, From: 6, To: 5, Flags: wire.FlagClient, FromIncarnation: 1,
 		FromSeat: 1, LeaseMs: 600_000})
 	s.now = 5e7
 	for range 20 {
@@ -110,7 +111,7 @@ func (s *steady) fill() {
 			return
 		}
 	}
-	s.tell(4, Message{Kind: KindSubmit, From: 6, To: 4, Data: s.submit})
+	s.tell(4, Message{Kind: wire.KindSubmit, From: 6, To: 4, Data: s.submit})
 }
 
 // cycle steps the proposer, the acceptors and the learner, which then delivers what the proposer
@@ -185,10 +186,10 @@ func TestRareWorkAllocatesNothing(t *testing.T) {
 	out := NewOutbox()
 	low := s.acceptors[0].low
 	ask := []Message{
-		{Kind: KindPrepare, From: 4, Ballot: MakeBallot(90, 4), Instance: low},
-		{Kind: KindRepeat, From: 5, Instance: low, Until: low + 64, Flags: FlagValues},
-		{Kind: KindRepeat, From: 5, Instance: low, Until: low + 64},
-		{Kind: KindAccept, From: 4, Ballot: MakeBallot(1, 4)},
+		{Kind: wire.KindPrepare, From: 4, Ballot: wire.MakeBallot(90, 4), Instance: low},
+		{Kind: wire.KindRepeat, From: 5, Instance: low, Until: low + 64, Flags: wire.FlagValues},
+		{Kind: wire.KindRepeat, From: 5, Instance: low, Until: low + 64},
+		{Kind: wire.KindAccept, From: 4, Ballot: wire.MakeBallot(1, 4)},
 	}
 	noAllocs(t, "acceptor", func() {
 		out.Reset()
@@ -200,7 +201,7 @@ func TestRareWorkAllocatesNothing(t *testing.T) {
 		out.Reset()
 		s.now += 1e9
 		s.proposer.prepare(s.now, election.Reason{}, out)
-		s.proposer.Step(s.now, []Message{{Kind: KindPreempted, FromSeat: 1, From: 1,
+		s.proposer.Step(s.now, []Message{{Kind: wire.KindPreempted, FromSeat: 1, From: 1,
 			Ballot: s.proposer.window.Ballot(), Promised: s.proposer.window.Ballot() + 1<<16}}, out)
 	})
 	if n := s.proposer.Counters.Prepares - before; n < 1000 {
@@ -211,7 +212,7 @@ func TestRareWorkAllocatesNothing(t *testing.T) {
 // A full table opens, resumes and replaces sessions without allocating.
 func TestSessionsAllocateNothing(t *testing.T) {
 	table := session.NewTable(100, 50)
-	token := make([]byte, TokenSize)
+	token := make([]byte, wire.TokenSize)
 	i := Instance(0)
 	noAllocs(t, "open and apply", func() {
 		i++

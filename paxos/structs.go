@@ -99,16 +99,6 @@ type Record = outbox.Record
 //	Crowded   uint64 // fragments dropped because too many other values made progress
 type FragmentCounters = ring.FragmentCounters
 
-// Change is a membership change: Out leaves and In joins. Either may be 0. If both are the same
-// node, it rejoins with a new join epoch.
-//
-// Its fields are:
-//
-//	Epoch    Epoch // of the resulting membership
-//	Out, In  NodeID
-//	Identity Incarnation // of In
-type Change = wire.Change
-
 // FrameHeader has the fields of a frame's header that its sender chooses. FrameWriter adds magic,
 // version, kind, length and checksum.
 //
@@ -214,40 +204,6 @@ type Membership = wire.Membership
 //	Token uint64
 type Message = wire.Message
 
-// Replica is an entry of a Roster.
-//
-// Its fields are:
-//
-//	Node     NodeID
-//	Since    uint32 // the version that added it, which tells it from an earlier holder of its id
-//	Goal     Goal
-//	Replaces NodeID // the voter that leaves when a GoalVote is reached; 0: none
-//	Address  string // as in a list of peers: no blanks, at most MaxAddress bytes
-type Replica = wire.Replica
-
-// ReplyRange is an entry of a Reply: the outcome of sequences [First, First+Count) that a client
-// sent in one generation of its session.
-//
-// Its fields are:
-//
-//	Client     ClientID
-//	First      uint64
-//	Count      uint16
-//	Status     Status
-//	Generation uint32
-type ReplyRange = wire.ReplyRange
-
-// Roster lists the replicas of a cluster that bootstrapped itself, with their addresses. It is part
-// of the replicated state. Membership says which of them vote. PROTOCOL.md, "The roster".
-//
-// A Roster is immutable: its methods return a copy.
-//
-// Its fields are:
-//
-//	Version  uint32    // counts the changes; 0: there is no roster yet
-//	Replicas []Replica // by id, at most MaxAcceptors
-type Roster = wire.Roster
-
 // Value is one value of a batch.
 //
 // Its fields are:
@@ -260,14 +216,3 @@ type Roster = wire.Roster
 //	Node       NodeID // of the client
 //	Data       []byte // aliases the batch
 type Value = wire.Value
-
-// Voter is an acceptor of a Membership.
-//
-// Its fields are:
-//
-//	Node     NodeID
-//	Seat     Epoch       // join epoch: that of the membership which admitted it
-//	Identity Incarnation // it has lost no state since this incarnation; 0: a founding member
-//	Before   bool        // it votes below From
-//	Now      bool        // it votes from From on
-type Voter = wire.Voter

@@ -23,8 +23,7 @@ var updateStructs = flag.Bool("update-structs", false, "write structs.go anew")
 var publicStructs = map[string][]string{
 	"outbox": {"Event", "Leadership", "LogState", "Outbox", "Record"},
 	"ring":   {"FragmentCounters"},
-	"wire": {"Change", "FrameHeader", "Level", "Members", "Membership", "Message", "Replica",
-		"ReplyRange", "Roster", "Value", "Voter"},
+	"wire":   {"FrameHeader", "Level", "Members", "Membership", "Message", "Value"},
 }
 
 // `go doc` shows an alias without its fields. So structs.go repeats them in each alias's comment.

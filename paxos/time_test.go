@@ -5,13 +5,14 @@ import (
 
 	"wirepaxos/paxos/internal/core/election"
 	"wirepaxos/paxos/internal/core/logclock"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
 )
 
 // lastClock returns what the log has of the clock.
 func (d *durable) lastClock() (of Ballot, at Time, n int) {
 	for _, r := range d.records {
-		if r.Kind == RecordClock {
+		if r.Kind == outbox.RecordClock {
 			of, at = Ballot(le.Uint64(r.Data)), Time(le.Uint64(r.Data[8:]))
 			n++
 		}
@@ -23,8 +24,8 @@ func (d *durable) lastClock() (of Ballot, at Time, n int) {
 // the clock runs on from the log, whatever the acceptor's own shows. PROTOCOL.md, T2.
 func TestClockIsLogged(t *testing.T) {
 	d := newDurable()
-	beat := Message{Kind: KindHeartbeat, From: 4, FromIncarnation: 9, Ballot: MakeBallot(1, 4),
-		Age: 5000}
+	beat := Message{Kind: wire.KindHeartbeat, From: 4, FromIncarnation: 9,
+		Ballot: wire.MakeBallot(1, 4), Age: 5000}
 	if d.step(0, beat); len(d.out.After) != 0 || d.clock.Ballot != 0 {
 		t.Errorf("the log has no room, and the acceptor answers %v", d.out.After)
 	}
@@ -55,8 +56,8 @@ func TestClockIsLogged(t *testing.T) {
 // on from there, and the replicated clock would stand still for as long.
 func TestClockOfALateHeartbeat(t *testing.T) {
 	d := newDurable()
-	beat := Message{Kind: KindHeartbeat, From: 4, FromIncarnation: 9, Ballot: MakeBallot(1, 4),
-		Age: 5000}
+	beat := Message{Kind: wire.KindHeartbeat, From: 4, FromIncarnation: 9,
+		Ballot: wire.MakeBallot(1, 4), Age: 5000}
 	late := beat
 	for ; beat.Age < 9000; beat.Age += 1000 {
 		d.now += 999 // and step adds 1
@@ -78,16 +79,16 @@ func TestTimeIsState(t *testing.T) {
 		wire.PutTime(b, ticks, of)
 		return append(b, batchOf(sequence, 1, 'a')...)
 	}
-	l.Step(0, chosen(0, timed(70, MakeBallot(3, 4), 1)), out)
+	l.Step(0, chosen(0, timed(70, wire.MakeBallot(3, 4), 1)), out)
 	s := l.State(nil)
 	other := singleLearner(16)
 	if err := other.Restore(&s); err != nil {
 		t.Fatal(err)
 	}
 	for _, x := range []*Learner{l, other} {
-		x.Step(0, chosen(1, timed(90, MakeBallot(2, 4), 2)), out)
+		x.Step(0, chosen(1, timed(90, wire.MakeBallot(2, 4), 2)), out)
 		x.Step(0, chosen(2, batchOf(3, 1, 'a')), out)
-		if x.Time() != 70*Tick || x.history.Values() != 2 || x.Counters.Overtaken != 1 {
+		if x.Time() != 70*wire.Tick || x.history.Values() != 2 || x.Counters.Overtaken != 1 {
 			t.Errorf("%d values at %d ns, %d overtaken", x.history.Values(), x.Time(),
 				x.Counters.Overtaken)
 		}
@@ -97,13 +98,13 @@ func TestTimeIsState(t *testing.T) {
 // The leaders of a new cluster count from 0 again, and its clock goes on from the old one's.
 func TestClockOfANewCluster(t *testing.T) {
 	l, out := singleLearner(16), NewOutbox()
-	l.time = logclock.Learner{Now: 500 * Tick, Ballot: MakeBallot(9, 4)}
+	l.time = logclock.Learner{Now: 500 * wire.Tick, Ballot: wire.MakeBallot(9, 4)}
 	l.group.First = 2
 	for i, want := range []Time{500, 500, 503} {
 		b := make([]byte, wire.TimeSize)
-		wire.PutTime(b, 3, MakeBallot(1, 4))
+		wire.PutTime(b, 3, wire.MakeBallot(1, 4))
 		l.Step(0, chosen(Instance(i), b), out)
-		if l.Time() != want*Tick {
+		if l.Time() != want*wire.Tick {
 			t.Errorf("instance %d: %d ns, want %d ms", i, l.Time(), want)
 		}
 	}
@@ -122,13 +123,13 @@ func TestClockIsKeptBeforeFrom(t *testing.T) {
 	}
 	p.GrantRounds(1, 9)
 	p.prepare(now, election.Reason{}, out)
-	step(Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(),
-		Flags: FlagLast})
+	step(Message{Kind: wire.KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(),
+		Flags: wire.FlagLast})
 	first := heard(p.window.Ballot(), now)
 	p.group.Membership.From, p.group.QuorumBefore = 10, 1
 	p.group.Before = p.group.Current
 	p.window.Lead(20, 20)
-	hi := Message{Kind: KindHi, From: 6, FromIncarnation: 1, Instance: 20, LeaseMs: 1000}
+	hi := Message{Kind: wire.KindHi, From: 6, FromIncarnation: 1, Instance: 20, LeaseMs: 1000}
 	if step(hi); p.window.Low() != 0 {
 		t.Errorf("low watermark %d before anybody answered", p.window.Low())
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A leader measures an instance from its first Accept on, also if it had to send it again.
@@ -18,11 +19,11 @@ func TestTimeUntilChosen(t *testing.T) {
 	}
 	p.GrantRounds(1, 9)
 	p.prepare(now, election.Reason{}, out)
-	step(1e6, Message{Kind: KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(),
-		Flags: FlagLast}, heard(p.window.Ballot(), now+1e6))
-	step(1e6, Message{Kind: KindSubmit, From: 50, Data: batchOf(1, 1, 'a')})
+	step(1e6, Message{Kind: wire.KindPromise, FromSeat: 1, From: 1, Ballot: p.window.Ballot(),
+		Flags: wire.FlagLast}, heard(p.window.Ballot(), now+1e6))
+	step(1e6, Message{Kind: wire.KindSubmit, From: 50, Data: batchOf(1, 1, 'a')})
 	step(1000, votesOf(1, p.window.Ballot(), 0, 1))
-	step(1e6, Message{Kind: KindSubmit, From: 50, Data: batchOf(2, 1, 'a')})
+	step(1e6, Message{Kind: wire.KindSubmit, From: 50, Data: batchOf(2, 1, 'a')})
 	for p.Counters.Retries < 2 {
 		if step(4e6, heard(p.window.Ballot(), now)); now > 1e9 {
 			t.Fatal("the Accept was not sent again")

@@ -22,7 +22,7 @@ func TestLearnerReportsOften(t *testing.T) {
 		out.Reset()
 		l.Step(1, chosen(i, batchOf(1, 1, 'x')), out)
 		for _, m := range out.Now {
-			if m.Kind == KindHi && m.To == 4 && m.Flags&FlagUpdate != 0 {
+			if m.Kind == wire.KindHi && m.To == 4 && m.Flags&wire.FlagUpdate != 0 {
 				told = m.Instance
 			}
 		}
@@ -40,8 +40,8 @@ func TestFollowerHasRoundsReady(t *testing.T) {
 	out := NewOutbox()
 	beat := func(now Time, round uint64) {
 		out.Reset()
-		p.Step(now, []Message{{Kind: KindHeartbeat, From: 5, FromIncarnation: 1, FromSeat: 1,
-			Ballot: MakeBallot(round, 5)}}, out)
+		p.Step(now, []Message{{Kind: wire.KindHeartbeat, From: 5, FromIncarnation: 1, FromSeat: 1,
+			Ballot: wire.MakeBallot(round, 5)}}, out)
 	}
 	beat(1e6, 3)
 	if least, want := p.WantRounds(); want {
@@ -69,7 +69,7 @@ func TestConfinedClient(t *testing.T) {
 		refused     bool
 	}{{50, 50, false}, {50, 51, true}, {51, 50, false}} {
 		for _, kind := range []ValueKind{ValueData, ValueOpen, ValueClose} {
-			v := Value{Kind: kind, Client: MakeClientID(c.owner, 1<<63|77), Node: c.from,
+			v := Value{Kind: kind, Client: wire.MakeClientID(c.owner, 1<<63|77), Node: c.from,
 				Generation: 1}
 			switch kind {
 			case ValueData:
@@ -79,9 +79,9 @@ func TestConfinedClient(t *testing.T) {
 			}
 			batch := make([]byte, 64)
 			out.Reset()
-			p.Step(1, []Message{{Kind: KindSubmit, From: c.from,
+			p.Step(1, []Message{{Kind: wire.KindSubmit, From: c.from,
 				Data: batch[:PutValue(batch, 0, &v)]}}, out)
-			if len(out.Now) == 0 || (out.Now[0].Reason == ReasonMalformed) != c.refused {
+			if len(out.Now) == 0 || (out.Now[0].Reason == wire.ReasonMalformed) != c.refused {
 				t.Errorf("%+v, kind %d: answer %+v", c, kind, out.Now)
 			}
 		}
@@ -128,7 +128,7 @@ func TestRunningHash(t *testing.T) {
 func TestCommitDigests(t *testing.T) {
 	values := batchOf(1, 300, 'x')
 	stamp := make([]byte, wire.TimeSize)
-	wire.PutTime(stamp, 5, MakeBallot(1, 4))
+	wire.PutTime(stamp, 5, wire.MakeBallot(1, 4))
 	stamped := append(stamp, values...)
 	for _, c := range []struct {
 		level uint32

@@ -31,11 +31,10 @@ var nextVersion = []struct{ path, was, is string }{
 	{"paxos/internal/core/wire/level.go", fmt.Sprint("const LibraryLevel = ", paxos.LibraryLevel),
 		fmt.Sprint("const LibraryLevel = ", paxos.LibraryLevel+1)},
 	{"paxos/internal/core/wire/message.go", "\tNumKinds\n", "\tKindNext\n\tNumKinds\n"},
-	{"paxos/aliases.go", "= wire.KindAck\n", "= wire.KindAck\n\tKindNext = wire.KindNext\n"},
 	{"paxos/internal/core/register/register.go", "\tm := out.Send(wire.KindHi, to)\n",
 		"\tout.Send(wire.KindNext, to)\n\tm := out.Send(wire.KindHi, to)\n"},
-	{"paxos/node/message_table.go", "{paxos.KindWord, a | p | l, a},\n",
-		"{paxos.KindWord, a | p | l, a},\n{paxos.KindNext, l, a | p},\n"},
+	{"paxos/node/message_table.go", "{wire.KindWord, a | p | l, a},\n",
+		"{wire.KindWord, a | p | l, a},\n{wire.KindNext, l, a | p},\n"},
 }
 
 // buildNext builds the next version, and returns the path of the program.

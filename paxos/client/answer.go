@@ -11,13 +11,13 @@ func (c *Client) Step(now paxos.Time, in []paxos.Message, out *paxos.Outbox) {
 	for i := range in {
 		m := &in[i]
 		switch m.Kind {
-		case paxos.KindReply:
+		case wire.KindReply:
 			c.onReply(m)
-		case paxos.KindSession:
+		case wire.KindSession:
 			c.onSession(m)
-		case paxos.KindBusy:
+		case wire.KindBusy:
 			c.onBusy(m)
-		case paxos.KindOK:
+		case wire.KindOK:
 			c.onOK(m)
 		}
 	}

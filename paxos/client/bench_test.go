@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // BenchmarkValue measures values from Submit to the Reply that answers them.
@@ -26,11 +27,11 @@ func BenchmarkValue(b *testing.B) {
 			step()
 			e := &c.sessions[0]
 			step(paxos.Message{
-				Kind: paxos.KindSession, From: learnerA, Client: e.id, Token: e.own.token,
+				Kind: wire.KindSession, From: learnerA, Client: e.id, Token: e.own.token,
 				Status: paxos.StatusOpened, Generation: 1, Sequence: 1,
 			})
 			value := make([]byte, 64)
-			in := []paxos.Message{{Kind: paxos.KindReply, From: learnerA}}
+			in := []paxos.Message{{Kind: wire.KindReply, From: learnerA}}
 			b.ReportAllocs()
 			for b.Loop() {
 				out.Reset()

@@ -36,7 +36,7 @@ type Config struct {
 	ClusterMax  int  // max_value of the cluster file; 0: what fits a frame
 	OneValue    bool // a message has one value
 
-	SessionIdle paxos.Instance // as the learners have it; 0: paxos.SessionIdle
+	SessionIdle paxos.Instance // as the learners have it; 0: wire.SessionIdle
 	Resume      []SessionID    // sessions of an earlier run to resume; the others are new
 	TakeOver    bool           // resume a session even if another client has resumed it since
 	Reopen      bool           // replace a session that has expired by a new one
@@ -106,7 +106,7 @@ type Client struct {
 
 	// Scratch space, to avoid allocations.
 	scratch paxos.Value // that is being sent
-	token   [paxos.TokenSize]byte
+	token   [wire.TokenSize]byte
 	outcome Outcome
 	sample  sample
 
@@ -215,7 +215,7 @@ func New(cfg Config, now paxos.Time) (*Client, error) {
 		renewAt: paxos.MaxInstance, oneFrame: paxos.MaxValue(cfg.MTU),
 		window: window{limit: defaultLimit},
 	}
-	c.cfg.SessionIdle = cmp.Or(cfg.SessionIdle, paxos.SessionIdle)
+	c.cfg.SessionIdle = cmp.Or(cfg.SessionIdle, wire.SessionIdle)
 	c.startToken = wire.StartToken(c.random.Next())
 	for i := range c.sessions {
 		c.sessions[i] = session{index: int32(i), ring: make([]pendingValue, ring),
@@ -234,7 +234,7 @@ func New(cfg Config, now paxos.Time) (*Client, error) {
 
 // checkMaxValue returns an error if the cluster does not take values of MaxValue bytes.
 func checkMaxValue(cfg *Config) error {
-	limit := paxos.LargestValue(cfg.MTU, cfg.ClusterMax)
+	limit := wire.LargestValue(cfg.MTU, cfg.ClusterMax)
 	switch {
 	case cfg.MaxValue >= 0 && cfg.MaxValue <= limit:
 		return nil

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 func TestValuesOfAStepShareAMessage(t *testing.T) {
 	r := newRig(t, nil)
 	r.step("one", "two", "three")
-	if n := len(r.sent(paxos.KindSubmit)); n != 1 {
+	if n := len(r.sent(wire.KindSubmit)); n != 1 {
 		t.Fatalf("%d messages for three values, want 1", n)
 	}
 	for i, v := range r.values() {
@@ -21,7 +22,7 @@ func TestValuesOfAStepShareAMessage(t *testing.T) {
 			t.Errorf("value %d is %+v, want %q with sequence %d", i, v, want, i+1)
 		}
 	}
-	if to := r.sent(paxos.KindSubmit)[0].To; to != proposerA {
+	if to := r.sent(wire.KindSubmit)[0].To; to != proposerA {
 		t.Errorf("sent to node %d, want the first proposer", to)
 	}
 }
@@ -29,7 +30,7 @@ func TestValuesOfAStepShareAMessage(t *testing.T) {
 func TestOneValueAMessage(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.OneValue = true })
 	r.step("one", "two", "three")
-	messages := r.sent(paxos.KindSubmit)
+	messages := r.sent(wire.KindSubmit)
 	if len(messages) != 3 {
 		t.Fatalf("%d messages for three values, want 3", len(messages))
 	}
@@ -178,15 +179,15 @@ func TestStrangersAndGarbageAreNoAnswers(t *testing.T) {
 	r := newRig(t, nil)
 	r.step("one")
 	r.in = append(r.in,
-		paxos.Message{Kind: paxos.KindReply, From: learnerA, Data: replyData(r.id(0)+1, 1, 1,
+		paxos.Message{Kind: wire.KindReply, From: learnerA, Data: replyData(r.id(0)+1, 1, 1,
 			paxos.StatusDelivered)},
-		paxos.Message{Kind: paxos.KindReply, From: learnerA, Data: replyData(r.id(0), 1,
+		paxos.Message{Kind: wire.KindReply, From: learnerA, Data: replyData(r.id(0), 1,
 			paxos.SessionSpan+1, paxos.StatusDelivered)},
-		paxos.Message{Kind: paxos.KindReply, From: learnerA,
+		paxos.Message{Kind: wire.KindReply, From: learnerA,
 			Data: replyData(r.id(0), 1, 1, 99)},
-		paxos.Message{Kind: paxos.KindReply, From: learnerA, Data: make([]byte, 23)},
-		paxos.Message{Kind: paxos.KindReply, From: learnerA},
-		paxos.Message{Kind: paxos.KindAccept, From: proposerA},
+		paxos.Message{Kind: wire.KindReply, From: learnerA, Data: make([]byte, 23)},
+		paxos.Message{Kind: wire.KindReply, From: learnerA},
+		paxos.Message{Kind: wire.KindAccept, From: proposerA},
 	)
 	r.step()
 	if len(r.outcomes) != 0 || r.c.Open(0) != 1 {
@@ -270,8 +271,8 @@ func TestSteadyStateAllocatesNothing(t *testing.T) {
 	}
 	r.c.End()
 	data := replyData(r.id(0), 1, 64, paxos.StatusDelivered)
-	in := []paxos.Message{{Kind: paxos.KindReply, From: learnerA, Data: data},
-		{Kind: paxos.KindBusy, From: proposerA, Reason: paxos.ReasonNoLeader}}
+	in := []paxos.Message{{Kind: wire.KindReply, From: learnerA, Data: data},
+		{Kind: wire.KindBusy, From: proposerA, Reason: wire.ReasonNoLeader}}
 	allocs := testing.AllocsPerRun(200, func() {
 		copy(data, replyData(r.id(0), next, 64, paxos.StatusDelivered))
 	})

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Among three replicas a follower is the first to know that a value is chosen: the Accept comes
@@ -59,8 +60,8 @@ func (c *Client) followerIsSlow() bool {
 // registerBriefly registers with a lease just long enough for the values in flight. It also cuts a
 // longer lease short. A Delete would bar this incarnation from registering there again.
 func (c *Client) registerBriefly(learner paxos.NodeID) *paxos.Message {
-	m := c.out.Send(paxos.KindHi, learner)
-	m.Flags, m.LeaseMs = paxos.FlagClient|paxos.FlagLast, uint32(c.retryAfter()/1e6)+1
+	m := c.out.Send(wire.KindHi, learner)
+	m.Flags, m.LeaseMs = wire.FlagClient|wire.FlagLast, uint32(c.retryAfter()/1e6)+1
 	return m
 }
 

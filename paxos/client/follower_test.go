@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // newReplicaRig returns a client of replicas 1 to 3, which uses the first. rtts are the round trips
@@ -29,8 +30,8 @@ func (r *rig) roundTrip(latency paxos.Time) (asked paxos.NodeSet) {
 	r.reply(r.c.Learner(), sequence, 1, paxos.StatusDelivered)
 	r.in[0].Leader, r.in[0].Instance = 1, 10
 	r.step()
-	for _, m := range r.sent(paxos.KindHi) {
-		if m.Flags&paxos.FlagLast != 0 {
+	for _, m := range r.sent(wire.KindHi) {
+		if m.Flags&wire.FlagLast != 0 {
 			asked |= paxos.SetOf(m.To)
 		}
 	}
@@ -73,7 +74,7 @@ func TestSlowFollowerIsLeft(t *testing.T) {
 	r := newReplicaRig(t, 20e3, 20e3, 20e3)
 	r.roundTrip(50e3)
 	r.candidate(2, 1, 10)
-	hi := r.sent(paxos.KindHi)
+	hi := r.sent(wire.KindHi)
 	if len(hi) != 2 || hi[0].To != 1 || hi[0].LeaseMs != 17 || hi[1].LeaseMs != 800 {
 		t.Fatalf("want a brief lease at the leader and a whole one at the follower: %+v", hi)
 	}

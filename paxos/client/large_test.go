@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // largeRig makes a client of a cluster that takes values of 64 KiB.
@@ -21,11 +22,11 @@ func largeRig(t *testing.T, outstanding int) *rig {
 func (r *rig) parts() (values map[uint64][]byte, frames int) {
 	r.t.Helper()
 	values, have := map[uint64][]byte{}, map[uint64]int{}
-	for _, m := range r.sent(paxos.KindSubmitPart) {
+	for _, m := range r.sent(wire.KindSubmitPart) {
 		if size := paxos.FrameHeaderSize + paxos.EncodedSize(&m); size > rigMTU {
 			r.t.Fatalf("a fragment of %d bytes does not fit a frame of %d", size, rigMTU)
 		}
-		if m.Client != r.id(0) || m.Offset%paxos.FragmentUnit != 0 {
+		if m.Client != r.id(0) || m.Offset%wire.FragmentUnit != 0 {
 			r.t.Fatalf("a fragment of client %d at offset %d", m.Client, m.Offset)
 		}
 		if values[m.Sequence] == nil {
@@ -55,13 +56,13 @@ func TestLargeValueLeavesInFragments(t *testing.T) {
 		r.step(string(value))
 		values, frames := r.parts()
 		if len(values) != 1 || !bytes.Equal(values[uint64(i+1)], value) ||
-			frames != paxos.SubmitFrames(rigMTU, size) ||
-			len(r.sent(paxos.KindSubmit)) != 0 {
+			frames != wire.SubmitFrames(rigMTU, size) ||
+			len(r.sent(wire.KindSubmit)) != 0 {
 			t.Errorf("%d bytes: %d values in %d fragments", size, len(values), frames)
 		}
 	}
 	r.step(string(make([]byte, paxos.MaxValue(rigMTU))))
-	if len(r.sent(paxos.KindSubmit)) != 1 || len(r.sent(paxos.KindSubmitPart)) != 0 {
+	if len(r.sent(wire.KindSubmit)) != 1 || len(r.sent(wire.KindSubmitPart)) != 0 {
 		t.Error("a value that fits a frame did not leave in one")
 	}
 	r.reply(learnerA, 1, 4, paxos.StatusDelivered)
@@ -78,7 +79,7 @@ func TestLargeValueIsSentAgain(t *testing.T) {
 	r.step(string(make([]byte, 5000)))
 	for range 400 {
 		r.now += 250e3
-		if r.step(); len(r.sent(paxos.KindSubmitPart)) > 0 {
+		if r.step(); len(r.sent(wire.KindSubmitPart)) > 0 {
 			break
 		}
 	}
@@ -97,7 +98,7 @@ func TestBackoffOfLargeValuesIsBounded(t *testing.T) {
 	sent := r.now
 	for tries := 0; tries < 8; {
 		r.now += rigRetry / 4
-		if r.step(); len(r.sent(paxos.KindSubmitPart)) > 0 {
+		if r.step(); len(r.sent(wire.KindSubmitPart)) > 0 {
 			tries++
 			sent = r.now
 		}
@@ -165,7 +166,7 @@ func TestLargeValuesWaitInTurn(t *testing.T) {
 	var flying []sending // in the order in which they were sent
 	var last [sessions]uint64
 	note := func() {
-		for _, m := range r.sent(paxos.KindSubmitPart) {
+		for _, m := range r.sent(wire.KindSubmitPart) {
 			s := sending{r.c.byID[m.Client], m.Sequence}
 			if m.Offset > 0 {
 				continue
@@ -191,7 +192,7 @@ func TestLargeValuesWaitInTurn(t *testing.T) {
 		s := flying[0]
 		flying = flying[1:]
 		r.now += 1000
-		r.in = append(r.in, paxos.Message{Kind: paxos.KindReply, From: learnerA,
+		r.in = append(r.in, paxos.Message{Kind: wire.KindReply, From: learnerA,
 			Data: replyData(r.id(s.session), s.sequence, 1, paxos.StatusDelivered)})
 		r.step()
 		note()
@@ -221,7 +222,7 @@ func TestLargeValuesAllocateNothing(t *testing.T) {
 		}
 		r.c.End()
 		data[8], data[9] = byte(sequence), byte(sequence>>8)
-		in[0] = paxos.Message{Kind: paxos.KindReply, From: learnerA, Data: data}
+		in[0] = paxos.Message{Kind: wire.KindReply, From: learnerA, Data: data}
 		r.c.Step(r.now, in, r.out)
 	}); n != 0 || r.c.Counters.Delivered < 500 {
 		t.Errorf("%v allocations a value, %d delivered", n, r.c.Counters.Delivered)

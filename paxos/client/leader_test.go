@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // named adds an OK of a learner that names a leader to the next step.
@@ -21,7 +22,7 @@ func TestLearnerNamesTheLeader(t *testing.T) {
 	r.now += 100e3
 	r.named(learnerA, proposerB)
 	r.step()
-	got := r.sent(paxos.KindSubmit)
+	got := r.sent(wire.KindSubmit)
 	if len(got) != 1 || got[0].To != proposerB ||
 		!slices.Equal(sequences(r.values()), []uint64{1, 2}) {
 		t.Fatalf("sent %v", got)
@@ -38,7 +39,7 @@ func TestReplyNamesTheLeader(t *testing.T) {
 	r.reply(learnerA, 1, 1, paxos.StatusDelivered)
 	r.in[0].Leader = proposerB
 	r.step()
-	if got := r.sent(paxos.KindSubmit); r.c.Proposer() != proposerB || len(got) != 1 ||
+	if got := r.sent(wire.KindSubmit); r.c.Proposer() != proposerB || len(got) != 1 ||
 		!slices.Equal(sequences(r.values()), []uint64{2}) {
 		t.Fatalf("sent %v, to %d", got, r.c.Proposer())
 	}
@@ -50,7 +51,7 @@ func TestLearnerThatIsBehind(t *testing.T) {
 	r := newRig(t, nil)
 	r.named(learnerA, proposerA)
 	r.step("a")
-	r.busy(proposerA, paxos.ReasonNotLeader, proposerB)
+	r.busy(proposerA, wire.ReasonNotLeader, proposerB)
 	r.step()
 	if r.c.Proposer() != proposerB {
 		t.Fatal("it does not follow the proposer")
@@ -76,7 +77,7 @@ func TestOthersNameNobody(t *testing.T) {
 	r.named(learnerA, 0)
 	r.named(learnerA, 40)
 	r.step("a")
-	if got := r.sent(paxos.KindSubmit); r.c.Proposer() != proposerA || len(got) != 1 ||
+	if got := r.sent(wire.KindSubmit); r.c.Proposer() != proposerA || len(got) != 1 ||
 		got[0].To != proposerA {
 		t.Errorf("sent %v, to %d", got, r.c.Proposer())
 	}

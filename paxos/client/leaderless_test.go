@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 const rigLeaderTimeout = 10 * rigRetry
@@ -22,16 +23,16 @@ func leaderless(t *testing.T, proposers ...paxos.NodeID) *rig {
 // name nobody. It reports whether the leader gets a value within some time.
 func (r *rig) refuseUntil(leader paxos.NodeID, within paxos.Time) bool {
 	for end := r.now + within; r.now < end; r.now += 250e3 {
-		for _, m := range r.sent(paxos.KindSubmit) {
+		for _, m := range r.sent(wire.KindSubmit) {
 			switch {
 			case len(m.Data) == 0: // it only wakes a follower
 			case m.To == leader:
 				return true
 			default:
-				r.busy(m.To, paxos.ReasonNoLeader, 0)
+				r.busy(m.To, wire.ReasonNoLeader, 0)
 			}
 		}
-		for _, m := range r.sent(paxos.KindHi) {
+		for _, m := range r.sent(wire.KindHi) {
 			r.ok(m.To)
 		}
 		r.step()

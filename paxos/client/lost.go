@@ -1,6 +1,9 @@
 package client
 
-import "wirepaxos/paxos"
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/group"
+)
 
 // The client finds lost values long before the retry time. Learners answer mostly in the order in
 // which values were sent. So a value is resent if a later one is answered and its own answer does
@@ -94,7 +97,7 @@ func (c *Client) sendLost() {
 			}
 			f.allowed--
 		} else {
-			wait := max(roundTripsPerProbe*roundTrip, paxos.LeastProbe, repair) << f.probes
+			wait := max(roundTripsPerProbe*roundTrip, group.LeastProbe, repair) << f.probes
 			if wait >= c.cfg.Retry {
 				return
 			}

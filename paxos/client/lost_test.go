@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 const rigTrip = 100e3 // ns that an answer takes
@@ -92,7 +93,7 @@ func TestRefusedValuesAreNotProbedFor(t *testing.T) {
 	r := measured(t)
 	r.step("refused")
 	r.now += rigTrip
-	r.busy(proposerA, paxos.ReasonWindowFull, 0)
+	r.busy(proposerA, wire.ReasonWindowFull, 0)
 	r.step()
 	if when, what := r.resent(rigRetry / 4); len(what) != 0 {
 		t.Errorf("sent again: %v after %v ns", what, when)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // his runs steps for a time, and counts the registrations with a learner.
@@ -13,8 +14,8 @@ func (r *rig) his(d paxos.Time, to paxos.NodeID) (n int) {
 	r.t.Helper()
 	for end := r.now + d; r.now < end; {
 		r.after(250e3)
-		for _, m := range r.sent(paxos.KindHi) {
-			if m.Flags&paxos.FlagClient == 0 || m.LeaseMs != uint32(rigLease/1e6) {
+		for _, m := range r.sent(wire.KindHi) {
+			if m.Flags&wire.FlagClient == 0 || m.LeaseMs != uint32(rigLease/1e6) {
 				r.t.Errorf("a registration that is none of a client, or for %d ms", m.LeaseMs)
 			}
 			if m.To == to {
@@ -31,7 +32,7 @@ func TestRegistersUntilAnswered(t *testing.T) {
 		t.Errorf("%d registrations in a retry time without an answer, want one each quarter", n)
 	}
 	// of a learner's registration, not a client's
-	r.in = append(r.in, paxos.Message{Kind: paxos.KindOK, From: learnerA})
+	r.in = append(r.in, paxos.Message{Kind: wire.KindOK, From: learnerA})
 	r.ok(learnerB)
 	if n := r.his(rigRetry, learnerA); n < 3 {
 		t.Errorf("an OK that was not for this registration ended it: %d more", n)
@@ -117,13 +118,13 @@ func TestNewLearnerIsToldFirst(t *testing.T) {
 		r.after(250e3)
 	}
 	told := slices.IndexFunc(r.out.Now, func(m paxos.Message) bool {
-		return m.Kind == paxos.KindHi && m.To == learnerB
+		return m.Kind == wire.KindHi && m.To == learnerB
 	})
 	if told < 0 {
 		t.Fatal("the new learner was not told at once where replies go")
 	}
 	for _, m := range r.out.Now[:told] {
-		if m.Kind == paxos.KindSubmit {
+		if m.Kind == wire.KindSubmit {
 			t.Error("the value was sent again before the new learner knew where replies go")
 		}
 	}
@@ -137,8 +138,8 @@ func TestLeave(t *testing.T) {
 	r := newRig(t, nil)
 	r.out.Reset()
 	r.c.Leave(r.out)
-	if m := r.sent(paxos.KindDelete); len(m) != 1 || m[0].To != learnerA ||
-		m[0].Flags != paxos.FlagClient {
+	if m := r.sent(wire.KindDelete); len(m) != 1 || m[0].To != learnerA ||
+		m[0].Flags != wire.FlagClient {
 		t.Errorf("sent %+v", m)
 	}
 }
@@ -166,13 +167,13 @@ func TestTrouble(t *testing.T) {
 	r.ok(learnerA)
 	r.step()
 	expect("quorum of acceptors")
-	r.busy(proposerA, paxos.ReasonNoLeader, 0)
+	r.busy(proposerA, wire.ReasonNoLeader, 0)
 	r.step()
 	expect("no leader is elected yet")
-	r.busy(proposerA, paxos.ReasonNotLeader, 33)
+	r.busy(proposerA, wire.ReasonNotLeader, 33)
 	r.step()
 	expect("node 33 leads, and this client does not know it")
-	r.busy(proposerA, paxos.ReasonStopped, 0)
+	r.busy(proposerA, wire.ReasonStopped, 0)
 	r.step()
 	expect("most acceptors have no identity, and so no vote: start them with --state-dir made")
 	identities = ""

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // retries says when unanswered values are sent again, and when other nodes are tried.
@@ -34,19 +35,19 @@ func (c *Client) onBusy(m *paxos.Message) {
 	c.route.refused(c.now, m)
 	c.retries.refusedAt = c.now
 	switch m.Reason {
-	case paxos.ReasonNotLeader:
+	case wire.ReasonNotLeader:
 		// Two proposers may name each other for a while, so the second redirect in a row is
 		// followed after a pause.
 		if c.switchProposer(m.Leader) {
 			c.retries.resendBy(max(c.now, c.route.redirected+c.cfg.Retry/8))
 			c.route.redirected = c.now
 		}
-	case paxos.ReasonNoLeader:
+	case wire.ReasonNoLeader:
 		c.retries.resendBy(c.now + c.cfg.Retry/8)
 		if c.hasWaitedForElection() {
 			c.tryOthers()
 		}
-	case paxos.ReasonWindowFull:
+	case wire.ReasonWindowFull:
 		// By then the values that the queue took are answered.
 		c.retries.resendBy(c.now + c.retryAfter()/2)
 		c.window.refused()
@@ -145,7 +146,7 @@ func (c *Client) tick() {
 
 // onOK handles the learner's answer to a registration.
 func (c *Client) onOK(m *paxos.Message) {
-	if m.Flags&paxos.FlagClient == 0 {
+	if m.Flags&wire.FlagClient == 0 {
 		return
 	}
 	if m.From != c.Learner() {
@@ -195,8 +196,8 @@ func (c *Client) UseFirstLearner() {
 
 // sendHi sends a registration to the learner in use.
 func (c *Client) sendHi() *paxos.Message {
-	m := c.out.Send(paxos.KindHi, c.Learner())
-	m.Flags, m.LeaseMs = paxos.FlagClient, uint32(c.cfg.Lease/1e6)
+	m := c.out.Send(wire.KindHi, c.Learner())
+	m.Flags, m.LeaseMs = wire.FlagClient, uint32(c.cfg.Lease/1e6)
 	return m
 }
 
@@ -206,7 +207,7 @@ func (c *Client) Leave(out *paxos.Outbox) {
 	if !c.cfg.Keep {
 		c.closeSessions()
 	}
-	out.Send(paxos.KindDelete, c.Learner()).Flags = paxos.FlagClient
+	out.Send(wire.KindDelete, c.Learner()).Flags = wire.FlagClient
 }
 
 // scanFrames is how many frames a scan sends at most, unless it only probes for a leader.
@@ -241,7 +242,7 @@ func (c *Client) scan(until paxos.Time, maxCount int) (late, more bool) {
 			}
 			late = true
 			c.Counters.Retries++
-			n += paxos.SubmitFrames(c.cfg.MTU, p.length)
+			n += wire.SubmitFrames(c.cfg.MTU, p.length)
 			c.send(e, p)
 			if c.full {
 				n = maxCount
@@ -280,17 +281,17 @@ func (c *Client) Trouble(now paxos.Time) string {
 		return c.sessionError(0, paxos.StatusNoRoom).Error()
 	case c.unanswered+c.opensPending == 0 || now-c.retries.noReplySince < timeout:
 		return ""
-	case c.route.reason == paxos.ReasonStopped:
+	case c.route.reason == wire.ReasonStopped:
 		return "the proposer refuses: cluster stopped: " + c.whyStopped()
-	case c.route.reason == paxos.ReasonNotLeader && c.route.named != 0 &&
+	case c.route.reason == wire.ReasonNotLeader && c.route.named != 0 &&
 		!slices.Contains(c.route.nodes, c.route.named):
 		return fmt.Sprintf("node %d leads, and this client does not know it: restart the client "+
 			"with a list or cluster file that has all replicas", c.route.named)
-	case c.route.reason == paxos.ReasonNotLeader:
+	case c.route.reason == wire.ReasonNotLeader:
 		return "no leader answers, so the cluster may have lost its quorum"
-	case c.route.reason == paxos.ReasonNoLeader:
+	case c.route.reason == wire.ReasonNoLeader:
 		return "no leader is elected yet; retry"
-	case c.route.reason != paxos.ReasonNone:
+	case c.route.reason != wire.ReasonNone:
 		return "the proposer refuses: " + c.route.reason.String()
 	case !c.lease.registered && now-c.lease.heard >= c.learnerTimeout():
 		return "the learner does not answer: start it, or check its link. If it runs, " +

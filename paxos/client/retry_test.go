@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 func TestRetryIsTheSameValue(t *testing.T) {
@@ -102,19 +103,19 @@ func TestRedirect(t *testing.T) {
 	r := newRig(t, nil)
 	r.step("one", "two")
 	r.now += 10e3
-	r.busy(proposerA, paxos.ReasonNotLeader, proposerB)
+	r.busy(proposerA, wire.ReasonNotLeader, proposerB)
 	r.step()
 	if got := sequences(r.values()); !slices.Equal(got, []uint64{1, 2}) {
 		t.Fatalf("sent %v after the redirect, want both values at once", got)
 	}
-	if to := r.sent(paxos.KindSubmit)[0].To; to != proposerB || r.c.Proposer() != proposerB ||
+	if to := r.sent(wire.KindSubmit)[0].To; to != proposerB || r.c.Proposer() != proposerB ||
 		r.c.Counters.Redirects != 1 {
 		t.Errorf("sent to node %d, proposer %d, %d redirects", to, r.c.Proposer(),
 			r.c.Counters.Redirects)
 	}
 	r.now += 10e3
-	r.busy(proposerA, paxos.ReasonNotLeader, proposerB) // of an earlier frame
-	r.busy(proposerA, paxos.ReasonNoLeader, 0)
+	r.busy(proposerA, wire.ReasonNotLeader, proposerB) // of an earlier frame
+	r.busy(proposerA, wire.ReasonNoLeader, 0)
 	r.step()
 	if got := r.after(rigRetry / 2); len(got) != 0 || r.c.Counters.Redirects != 1 {
 		t.Errorf("a proposer that is not in use any more made it send %v, %d redirects",
@@ -129,9 +130,9 @@ func TestRedirectInTheMiddleOfAStep(t *testing.T) {
 	r.c.cfg.Done = func(_ paxos.Time, o *Outcome) { r.c.Submit(o.Session, []byte("next")) }
 	r.step("one")
 	r.reply(learnerA, 1, 1, paxos.StatusDelivered)
-	r.busy(proposerA, paxos.ReasonNotLeader, proposerB)
+	r.busy(proposerA, wire.ReasonNotLeader, proposerB)
 	r.step()
-	m := r.sent(paxos.KindSubmit)
+	m := r.sent(wire.KindSubmit)
 	if len(m) != 2 || m[0].To != proposerA || m[1].To != proposerB {
 		t.Fatalf("%d messages: %+v", len(m), m)
 	}
@@ -143,7 +144,7 @@ func TestRedirectInTheMiddleOfAStep(t *testing.T) {
 func TestRedirectToNobodyKnown(t *testing.T) {
 	r := newRig(t, nil)
 	r.step("one")
-	r.busy(proposerA, paxos.ReasonNotLeader, 33)
+	r.busy(proposerA, wire.ReasonNotLeader, 33)
 	r.step()
 	if r.c.Proposer() != proposerA || len(r.values()) != 0 {
 		t.Errorf("turned to node %d and sent %d values", r.c.Proposer(), len(r.values()))
@@ -161,9 +162,9 @@ func TestProposersThatNameEachOther(t *testing.T) {
 	for r.now < end {
 		r.now += 20e3
 		if r.c.Proposer() == proposerA {
-			r.busy(proposerA, paxos.ReasonNotLeader, proposerB)
+			r.busy(proposerA, wire.ReasonNotLeader, proposerB)
 		} else {
-			r.busy(proposerB, paxos.ReasonNotLeader, proposerA)
+			r.busy(proposerB, wire.ReasonNotLeader, proposerA)
 		}
 		r.step()
 		sends += len(r.values())
@@ -177,8 +178,8 @@ func TestNoLeaderBacksOff(t *testing.T) {
 	r := newRig(t, nil)
 	r.step("one")
 	r.now += 10e3
-	r.busy(proposerA, paxos.ReasonNoLeader, 0)
-	r.busy(proposerA, paxos.ReasonNoLeader, 0)
+	r.busy(proposerA, wire.ReasonNoLeader, 0)
+	r.busy(proposerA, wire.ReasonNoLeader, 0)
 	r.step()
 	if len(r.values()) != 0 {
 		t.Fatal("sent again at once to a proposer that has no leader")
@@ -199,7 +200,7 @@ func TestWindowFullSendsAgainWhatWasRefused(t *testing.T) {
 	r := newRig(t, nil)
 	r.step("one")
 	r.now += 10e3
-	r.busy(proposerA, paxos.ReasonWindowFull, 0)
+	r.busy(proposerA, wire.ReasonWindowFull, 0)
 	r.step()
 	r.after(rigRetry / 4)
 	r.step("two")
@@ -213,7 +214,7 @@ func TestStopped(t *testing.T) {
 	r := newRig(t, nil)
 	r.step("one", "two")
 	r.now += 10e3
-	r.busy(proposerA, paxos.ReasonStopped, 0)
+	r.busy(proposerA, wire.ReasonStopped, 0)
 	r.step()
 	if !r.c.Stopped() {
 		t.Fatal("not stopped")
@@ -240,7 +241,7 @@ func TestSilenceTurnsToOthers(t *testing.T) {
 	tried := map[pair]bool{}
 	for range 1200 {
 		r.after(250e3)
-		for _, m := range r.sent(paxos.KindSubmit) {
+		for _, m := range r.sent(wire.KindSubmit) {
 			tried[pair{m.To, r.c.Learner()}] = true
 		}
 	}
@@ -280,7 +281,7 @@ func TestOneValueAsksForALeader(t *testing.T) {
 	r := newRig(t, nil)
 	r.step("a", "b", "c")
 	r.now += 1e3
-	r.busy(proposerA, paxos.ReasonNoLeader, 0)
+	r.busy(proposerA, wire.ReasonNoLeader, 0)
 	r.step()
 	if asked := sequences(r.after(rigRetry / 4)); !slices.Equal(asked, []uint64{1}) {
 		t.Errorf("sent again: %v, want value 1 alone", asked)

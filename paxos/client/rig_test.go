@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // rig drives a client by hand: a test reads its outbox and writes the messages of its next step.
@@ -106,7 +107,7 @@ func (r *rig) sent(kind paxos.Kind) (list []paxos.Message) {
 // values returns the values that the last step sent.
 func (r *rig) values() (list []paxos.Value) {
 	r.t.Helper()
-	for _, m := range r.sent(paxos.KindSubmit) {
+	for _, m := range r.sent(wire.KindSubmit) {
 		if size := paxos.FrameHeaderSize + paxos.EncodedSize(&m); size > rigMTU {
 			r.t.Fatalf("a Submit of %d bytes does not fit a frame of %d", size, rigMTU)
 		}
@@ -126,7 +127,7 @@ func (r *rig) values() (list []paxos.Value) {
 
 // reply adds a Reply to the next step: about sequences [first, first+count) of session 0.
 func (r *rig) reply(from paxos.NodeID, first uint64, count uint32, status paxos.Status) {
-	r.in = append(r.in, paxos.Message{Kind: paxos.KindReply, From: from,
+	r.in = append(r.in, paxos.Message{Kind: wire.KindReply, From: from,
 		Data: replyData(r.id(0), first, count, status)})
 }
 
@@ -152,20 +153,20 @@ func putReply(b []byte, id paxos.ClientID, generation uint32, first uint64, coun
 func (r *rig) session(s int, status paxos.Status, generation uint32, next uint64) {
 	e := &r.c.sessions[s]
 	r.in = append(r.in, paxos.Message{
-		Kind: paxos.KindSession, From: learnerA, Client: e.id, Token: e.own.token,
+		Kind: wire.KindSession, From: learnerA, Client: e.id, Token: e.own.token,
 		Status: status, Generation: generation, Sequence: next,
 	})
 }
 
 // busy adds a refusal to the next step.
-func (r *rig) busy(from paxos.NodeID, reason paxos.Reason, leader paxos.NodeID) {
-	r.in = append(r.in, paxos.Message{Kind: paxos.KindBusy, From: from, Reason: reason,
+func (r *rig) busy(from paxos.NodeID, reason wire.Reason, leader paxos.NodeID) {
+	r.in = append(r.in, paxos.Message{Kind: wire.KindBusy, From: from, Reason: reason,
 		Leader: leader})
 }
 
 // ok adds the answer to a registration to the next step.
 func (r *rig) ok(from paxos.NodeID) {
-	r.in = append(r.in, paxos.Message{Kind: paxos.KindOK, From: from, Flags: paxos.FlagClient})
+	r.in = append(r.in, paxos.Message{Kind: wire.KindOK, From: from, Flags: wire.FlagClient})
 }
 
 // sequences returns the sequences of values.

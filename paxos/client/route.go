@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // route is the client's choice of a proposer, and what that one has answered.
@@ -12,7 +13,7 @@ type route struct {
 	at    int // index of the one in use
 
 	trying     bool         // it is a guess, and has not accepted a value yet
-	reason     paxos.Reason // of its last refusal; cleared when a value is accepted
+	reason     wire.Reason  // of its last refusal; cleared when a value is accepted
 	named      paxos.NodeID // the leader named in that refusal
 	stopped    bool         // it said that the cluster has stopped
 	stoppedAt  paxos.Time
@@ -42,13 +43,13 @@ func (r *route) relist(nodes []paxos.NodeID) {
 }
 
 // probing reports whether no leader is known to take values. Only one is sent then.
-func (r *route) probing() bool { return r.reason == paxos.ReasonNoLeader || r.trying }
+func (r *route) probing() bool { return r.reason == wire.ReasonNoLeader || r.trying }
 
 // refused notes a Busy of the proposer in use.
 func (r *route) refused(now paxos.Time, m *paxos.Message) {
 	r.reason = m.Reason
 	r.named = m.Leader
-	r.stopped = m.Reason == paxos.ReasonStopped
+	r.stopped = m.Reason == wire.ReasonStopped
 	if r.stopped {
 		r.stoppedAt = now
 	}
@@ -57,7 +58,7 @@ func (r *route) refused(now paxos.Time, m *paxos.Message) {
 // accepted forgets the last refusal, and reports whether that ends the probing.
 func (r *route) accepted() (wasProbing bool) {
 	wasProbing = r.probing()
-	r.reason = paxos.ReasonNone
+	r.reason = wire.ReasonNone
 	r.trying = false
 	return wasProbing
 }

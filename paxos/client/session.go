@@ -85,7 +85,7 @@ const longAgo paxos.Time = -1 << 62
 
 // newID generates the id of a new session.
 func (c *Client) newID() paxos.ClientID {
-	id := paxos.MakeClientID(c.cfg.Node, c.random.Next())
+	id := wire.MakeClientID(c.cfg.Node, c.random.Next())
 	if c.cfg.Commands {
 		return wire.ForCommands(id)
 	}

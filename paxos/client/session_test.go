@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // tokenOf returns the token of an open.
@@ -78,7 +79,7 @@ func TestResume(t *testing.T) {
 		string(got[2].Data) != "three" || got[0].Oldest != 1023 || got[0].Generation != 9 {
 		t.Fatalf("sent %+v, want sequences from 1,023 on", got)
 	}
-	r.in = append(r.in, paxos.Message{Kind: paxos.KindReply, From: learnerA,
+	r.in = append(r.in, paxos.Message{Kind: wire.KindReply, From: learnerA,
 		Data: replyOf(77, 9, 1023, 3, paxos.StatusDelivered)})
 	r.step("four")
 	if len(r.outcomes) != 3 || r.outcomes[2].Sequence != 1025 || r.values()[0].Sequence != 1026 {
@@ -95,7 +96,7 @@ func TestAnswersToOthersAreNotTaken(t *testing.T) {
 	for _, status := range []paxos.Status{paxos.StatusOpened, paxos.StatusTaken,
 		paxos.StatusUnknown, paxos.StatusNoRoom} {
 		r.in = append(r.in, paxos.Message{
-			Kind: paxos.KindSession, From: learnerA, Client: 77, Token: token + 1,
+			Kind: wire.KindSession, From: learnerA, Client: 77, Token: token + 1,
 			Status: status, Generation: 6, Sequence: 3,
 		})
 	}
@@ -107,7 +108,7 @@ func TestAnswersToOthersAreNotTaken(t *testing.T) {
 	r.step()
 	for _, status := range []paxos.Status{paxos.StatusDelivered, paxos.StatusFenced,
 		paxos.StatusUnknown} {
-		r.in = append(r.in, paxos.Message{Kind: paxos.KindReply, From: learnerA,
+		r.in = append(r.in, paxos.Message{Kind: wire.KindReply, From: learnerA,
 			Data: replyOf(77, 5, 4, 1, status)})
 	}
 	r.step()
@@ -280,8 +281,8 @@ func TestWaitsForRoom(t *testing.T) {
 
 // watermark adds a learner's delivered watermark to the next step.
 func (r *rig) watermark(at paxos.Instance) {
-	r.in = append(r.in, paxos.Message{Kind: paxos.KindOK, From: learnerA,
-		Flags: paxos.FlagClient, Low: at})
+	r.in = append(r.in, paxos.Message{Kind: wire.KindOK, From: learnerA,
+		Flags: wire.FlagClient, Low: at})
 }
 
 // An idle session is renewed as the log goes on, by its first open. One in use is not.
@@ -295,7 +296,7 @@ func TestIdleSessionsAreRenewed(t *testing.T) {
 	}
 	r.step("used")
 	data := replyData(r.id(0), 1, 1, paxos.StatusDelivered)
-	r.in = append(r.in, paxos.Message{Kind: paxos.KindReply, From: learnerA,
+	r.in = append(r.in, paxos.Message{Kind: wire.KindReply, From: learnerA,
 		Instance: 100, Data: data})
 	r.step()
 	v := r.values()
@@ -369,9 +370,9 @@ func TestLeaveCloses(t *testing.T) {
 func TestOpensFindTheLeader(t *testing.T) {
 	r := newUnopened(t, one)
 	r.step()
-	r.busy(proposerA, paxos.ReasonNotLeader, proposerB)
+	r.busy(proposerA, wire.ReasonNotLeader, proposerB)
 	r.step()
-	if v := r.sent(paxos.KindSubmit); len(v) != 1 || v[0].To != proposerB {
+	if v := r.sent(wire.KindSubmit); len(v) != 1 || v[0].To != proposerB {
 		t.Errorf("sent %+v, want the open to who leads", v)
 	}
 	r.after(20 * rigRetry)

@@ -25,7 +25,7 @@ func (c *Client) Submit(s int, value []byte) bool {
 		len(value) > c.cfg.MaxValue {
 		return false
 	}
-	if e.own.lost != 0 || e.next > paxos.MaxSequence {
+	if e.own.lost != 0 || e.next > wire.MaxSequence {
 		return false
 	}
 	p := e.at(e.next)
@@ -162,7 +162,7 @@ func (c *Client) unsend(v *paxos.Value) {
 func (c *Client) sendBatch() {
 	b := &c.batch
 	if b.size > 0 {
-		m := c.out.Send(paxos.KindSubmit, c.Proposer())
+		m := c.out.Send(wire.KindSubmit, c.Proposer())
 		m.Data, m.Leader = b.bytes[:b.size:b.size], c.Learner()
 	}
 	b.bytes, b.size = nil, 0

@@ -7,6 +7,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/link"
 	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 const farTrip paxos.Time = 300e6
@@ -46,7 +47,7 @@ func TestTimesFollowTheLinks(t *testing.T) {
 		r.step("first")
 		for range 2 * farTrip / 1e6 {
 			r.now += 1e6
-			answersAtOnce := !slices.Contains(far, learnerA) && len(r.sent(paxos.KindHi)) > 0
+			answersAtOnce := !slices.Contains(far, learnerA) && len(r.sent(wire.KindHi)) > 0
 			if answersAtOnce || r.now%farTrip == 0 {
 				r.ok(learnerA)
 			}
@@ -91,7 +92,7 @@ func TestNewLeaderEndsTheBackoff(t *testing.T) {
 	if r.c.retryAfter() != rigRetry<<maxDoublings {
 		t.Fatalf("the old leader's name ended the back-off: %+v", r.c.timeouts)
 	}
-	r.busy(r.c.Proposer(), paxos.ReasonNoLeader, 0)
+	r.busy(r.c.Proposer(), wire.ReasonNoLeader, 0)
 	r.named(learnerA, proposerB)
 	if r.step(); len(r.values()) != 2 || r.c.Proposer() != proposerB {
 		t.Errorf("sent %v to proposer %d", sequences(r.values()), r.c.Proposer())
@@ -188,8 +189,8 @@ func TestSlowAnswerIsNoLoss(t *testing.T) {
 		"silent":    {func(_ *rig, _, l *link.State) { l.Silent = true }, true},
 		"overtaken": {func(r *rig, _, _ *link.State) { r.write(rigRetry / 4) }, true},
 		"refused": {func(r *rig, _, _ *link.State) {
-			r.in = append(r.in, paxos.Message{Kind: paxos.KindBusy, From: proposerA,
-				Reason: paxos.ReasonWindowFull})
+			r.in = append(r.in, paxos.Message{Kind: wire.KindBusy, From: proposerA,
+				Reason: wire.ReasonWindowFull})
 		}, true},
 	} {
 		toProposer, toLearner := &link.State{Tracked: true}, &link.State{Tracked: true}

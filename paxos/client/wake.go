@@ -1,6 +1,9 @@
 package client
 
-import "wirepaxos/paxos"
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
+)
 
 // An idle leader pauses its heartbeats, so followers would notice its death late. A client that
 // waits tells them by an empty Submit. PROTOCOL.md, "An idle cluster".
@@ -22,7 +25,7 @@ func (c *Client) wakeFollowers() {
 	c.retries.nextWake = c.now + max(c.baseRetry(), min(waited, c.retryAfter()))
 	for _, id := range c.route.nodes {
 		if id != c.Proposer() {
-			c.out.Send(paxos.KindSubmit, id).Leader = c.Learner()
+			c.out.Send(wire.KindSubmit, id).Leader = c.Learner()
 		}
 	}
 }

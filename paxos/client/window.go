@@ -89,7 +89,7 @@ func (c *Client) weight(p *pendingValue) int {
 	if p.length <= c.whole {
 		return p.length
 	}
-	return paxos.SubmitFrames(c.cfg.MTU, p.length) * max(c.cfg.MTU, fragmentWeight)
+	return wire.SubmitFrames(c.cfg.MTU, p.length) * max(c.cfg.MTU, fragmentWeight)
 }
 
 // admit reports whether a value that was never sent may leave. It has to wait if it exceeds a

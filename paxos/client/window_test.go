@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 func (w *window) isEmpty() bool { return w.inFlight == 0 && w.waiting == 0 }
@@ -31,7 +32,7 @@ func fullRig(t *testing.T) *rig {
 // submitted returns the sequences that the last step sent.
 func (r *rig) submitted() (list []uint64) {
 	var v paxos.Value
-	for _, m := range r.sent(paxos.KindSubmit) {
+	for _, m := range r.sent(wire.KindSubmit) {
 		for rest := m.Data; len(rest) > 0; list = append(list, v.Sequence) {
 			rest, _ = paxos.NextValue(rest, &v)
 		}
@@ -158,8 +159,8 @@ func TestLimitFollowsTheCluster(t *testing.T) {
 func TestRefusalHalvesTheLimit(t *testing.T) {
 	r := fullRig(t)
 	r.step()
-	r.busy(proposerA, paxos.ReasonWindowFull, 0)
-	r.busy(proposerA, paxos.ReasonWindowFull, 0)
+	r.busy(proposerA, wire.ReasonWindowFull, 0)
+	r.busy(proposerA, wire.ReasonWindowFull, 0)
 	if r.step(); r.c.window.limit != defaultLimit/2 {
 		t.Errorf("the limit is %d, want %d", r.c.window.limit, defaultLimit/2)
 	}

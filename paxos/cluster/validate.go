@@ -7,6 +7,8 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Validate returns the first error in the file. A file from Load, Parse or AddNode is valid; call
@@ -49,10 +51,10 @@ func (f *File) CheckMTU(mtu int) error {
 	}
 	// A leader sends all fragments of a value to all acceptors and learners in one step.
 	all := len(f.Acceptors()) + len(f.Learners())
-	if n := paxos.AcceptFrames(mtu, int(f.MaxValue)); n*all > paxos.OutboxSize/2 {
+	if n := wire.AcceptFrames(mtu, int(f.MaxValue)); n*all > outbox.OutboxSize/2 {
 		return f.fault("max_value", "a value of max_value %d is %d frames of %d bytes, to each of "+
 			"%d acceptors and learners, and a step sends at most %d: lower max_value or raise mtu",
-			f.MaxValue, n, mtu, all, paxos.OutboxSize/2)
+			f.MaxValue, n, mtu, all, outbox.OutboxSize/2)
 	}
 	return nil
 }

@@ -2,24 +2,25 @@ package control
 
 import (
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
 
 // Counters counts the traffic and the drops between ports and roles.
 type Counters struct {
-	Dropped      [paxos.NumDrops]uint64 // received frames and messages, by reason
-	Messages     uint64                 // received and decoded
-	LocalMessage uint64                 // sent from role to role on this loop
-	Frames       uint64                 // sent
-	Sent         uint64                 // messages in them
-	Forwarded    uint64                 // received frames sent on to another process of this host
-	Ignored      uint64                 // received frames for several nodes, none of them here
-	InboxFull    uint64                 // messages dropped: the role's inbox was full
-	NoFrame      uint64                 // messages dropped: the port had no free frame
-	TxDropped    uint64                 // frames dropped: the port's ring stayed full
-	NoRoute      uint64                 // messages dropped: no such node
-	TooLong      uint64                 // messages, and frames to forward, that fit no frame
-	NoticesLost  uint64                 // notices dropped: the process did not read them in time
+	Dropped      [wire.NumDrops]uint64 // received frames and messages, by reason
+	Messages     uint64                // received and decoded
+	LocalMessage uint64                // sent from role to role on this loop
+	Frames       uint64                // sent
+	Sent         uint64                // messages in them
+	Forwarded    uint64                // received frames sent on to another process of this host
+	Ignored      uint64                // received frames for several nodes, none of them here
+	InboxFull    uint64                // messages dropped: the role's inbox was full
+	NoFrame      uint64                // messages dropped: the port had no free frame
+	TxDropped    uint64                // frames dropped: the port's ring stayed full
+	NoRoute      uint64                // messages dropped: no such node
+	TooLong      uint64                // messages, and frames to forward, that fit no frame
+	NoticesLost  uint64                // notices dropped: the process did not read them in time
 
 	// Long frames are cut into packets, and ports count those.
 	Cut           uint64 // long frames sent; Frames includes them

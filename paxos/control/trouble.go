@@ -30,16 +30,16 @@ func (t *warnings) add(format string, args ...any) {
 
 // dropWarnings warns of frames with an unexpected sender, group or role.
 func dropWarnings(c *Counters) (t warnings) {
-	if n := c.Dropped[paxos.DropSender]; n > 0 {
+	if n := c.Dropped[wire.DropSender]; n > 0 {
 		t.add("%d frames came from nodes that the cluster file does not name and were dropped: "+
 			"give all processes the same file and the same --node flags", n)
 	}
-	if n := c.Dropped[paxos.DropGroup]; n > 0 {
+	if n := c.Dropped[wire.DropGroup]; n > 0 {
 		t.add("%d frames of other groups arrived on this queue and were dropped: give each group "+
 			"its own EtherType (ethertypes) and steer it (`wirepaxos nic steer`), or use link = "+
 			"\"udp4\"", n)
 	}
-	if n := c.Dropped[paxos.DropRole]; n > 0 {
+	if n := c.Dropped[wire.DropRole]; n > 0 {
 		t.add("%d messages did not match the roles of their sender or receiver and were dropped: "+
 			"give all processes the same cluster file", n)
 	}
@@ -183,7 +183,7 @@ func authWarnings(status *Status, keyFile string) (t warnings) {
 	for _, p := range status.Peers {
 		named = wire.With(named, p.Node, p.OtherKey)
 	}
-	if n := status.Border.Dropped[paxos.DropFrameKind]; n > 0 && status.Keys == nil && named == 0 {
+	if n := status.Border.Dropped[wire.DropFrameKind]; n > 0 && status.Keys == nil && named == 0 {
 		t.add("%d authenticated frames were dropped: start this process with the key file of the "+
 			"others (--key FILE)", n)
 	}

@@ -13,6 +13,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node"
 )
 
@@ -84,7 +85,7 @@ func Publish(c Config, s *node.Spec) (*Writer, error) {
 			w.learner = paxos.NodeID(id)
 		}
 		if n.Roles.Has(cluster.Client) {
-			largest = paxos.LargestValue(node.MTU(s.File), int(s.File.MaxValue))
+			largest = wire.LargestValue(node.MTU(s.File), int(s.File.MaxValue))
 		}
 	}
 	if w.learner == 0 {

@@ -10,6 +10,7 @@ import (
 	"wirepaxos/dataplane/udp"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // benchFile returns a cluster with acceptors and learner at one endpoint, proposer and client at
@@ -236,7 +237,7 @@ func BenchmarkReceive(b *testing.B) {
 			var w paxos.FrameWriter
 			w.Start(data, n.header(5, 1))
 			for i := range messages {
-				m := paxos.Message{Kind: paxos.KindAccept, Ballot: paxos.MakeBallot(1, 5),
+				m := paxos.Message{Kind: wire.KindAccept, Ballot: wire.MakeBallot(1, 5),
 					Instance: paxos.Instance(i), Total: uint32(len(value)), Data: value}
 				if !w.Append(&m) {
 					b.Fatal("the messages do not fit a frame")
@@ -279,8 +280,8 @@ func BenchmarkTransmit(b *testing.B) {
 				s.out.Reset()
 				for i := range messages {
 					for to := paxos.NodeID(1); to <= 4; to++ {
-						m := s.out.Send(paxos.KindAccept, to)
-						m.Ballot = paxos.MakeBallot(1, 5)
+						m := s.out.Send(wire.KindAccept, to)
+						m.Ballot = wire.MakeBallot(1, 5)
 						m.Instance = paxos.Instance(i)
 						m.Total = uint32(len(value))
 						m.Data = value

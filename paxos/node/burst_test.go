@@ -6,6 +6,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/udp"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // floodPort receives the same frame without end, once it has one.
@@ -46,7 +47,7 @@ func TestLongBursts(t *testing.T) {
 		data := make([]byte, ethernetPayload)
 		var w paxos.FrameWriter
 		w.Start(data, n.header(leader, 1))
-		m := paxos.Message{Kind: paxos.KindHandover, Ballot: paxos.MakeBallot(1, leader)}
+		m := paxos.Message{Kind: wire.KindHandover, Ballot: wire.MakeBallot(1, leader)}
 		for w.Append(&m) && c.isFull {
 		}
 		port.frame = data[:w.Finish()]

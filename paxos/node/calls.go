@@ -69,7 +69,7 @@ func (n *Node) readCall(in *transport.Input) {
 	s.callee.Submit(value, s.Server)
 	s.net.FlushCalls()
 	// The replica that answers must get the value without a coalescing delay.
-	n.net.Observe(&paxos.Message{Kind: paxos.KindSubmit, Leader: head.Answerer})
+	n.net.Observe(&paxos.Message{Kind: wire.KindSubmit, Leader: head.Answerer})
 }
 
 // answer sends the results that are ready. They leave before the other frames of the cycle.

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 )
@@ -22,7 +21,7 @@ func TestClaimedNodeDoesNotVote(t *testing.T) {
 	older := bootstrap.Charter{Cluster: 77,
 		Origin: bootstrap.Origin{Root: 77, Born: own.Origin.Born - 1, Homes: own.Origin.Homes}}
 	answer := bootstrap.Status{Phase: bootstrap.Begun, Identity: 7, Charter: older}.
-		Adopt(paxos.Roster{Version: 3, Replicas: []wire.Replica{
+		Adopt(wire.Roster{Version: 3, Replicas: []wire.Replica{
 			{Node: 1, Since: 1, Address: s.peer(1)}, {Node: 2, Since: 2, Address: s.peer(2)}}})
 	answer.ID = 2
 	frame := make([]byte, bootstrap.FrameSize)

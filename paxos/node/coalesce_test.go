@@ -7,6 +7,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/link"
 	"wirepaxos/paxos/internal/core/thrifty"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // newReplicaRig is replica 1 of three, on a loop that sleeps. Client 4 is elsewhere.
@@ -58,10 +59,10 @@ func (r *rig) hear(from paxos.NodeID, m paxos.Message) {
 
 func TestWhoHearsAtOnce(t *testing.T) {
 	r := newReplicaRig(t)
-	ballot := paxos.MakeBallot(1, 1)
-	accept := paxos.Message{Kind: paxos.KindAccept, Ballot: ballot}
-	vote := paxos.Message{Kind: paxos.KindAccepted, Ballot: ballot}
-	submit := paxos.Message{Kind: paxos.KindSubmit, Leader: 1}
+	ballot := wire.MakeBallot(1, 1)
+	accept := paxos.Message{Kind: wire.KindAccept, Ballot: ballot}
+	vote := paxos.Message{Kind: wire.KindAccepted, Ballot: ballot}
+	submit := paxos.Message{Kind: wire.KindSubmit, Leader: 1}
 	expect := func(when string, m paxos.Message, want string) {
 		t.Helper()
 		if left := r.say(m); left != want {
@@ -77,7 +78,7 @@ func TestWhoHearsAtOnce(t *testing.T) {
 	r.hear(2, vote)
 	expect("both have voted", accept, "b")
 	expect("both have voted", vote, "b")
-	expect("anything else", paxos.Message{Kind: paxos.KindHeartbeat, Ballot: ballot}, "bc")
+	expect("anything else", paxos.Message{Kind: wire.KindHeartbeat, Ballot: ballot}, "bc")
 
 	r.node.links[2] = &link.State{RTT: 80_000_000}
 	expect("2 is far", accept, "c")
@@ -95,15 +96,15 @@ func TestWhoHearsAtOnce(t *testing.T) {
 	r.hear(3, vote)
 	expect("2 is silent", accept, "c")
 
-	other := paxos.Message{Kind: paxos.KindAccepted, Ballot: paxos.MakeBallot(2, 2)}
+	other := paxos.Message{Kind: wire.KindAccepted, Ballot: wire.MakeBallot(2, 2)}
 	expect("a vote for 2", other, "b")
 }
 
 // Delayed messages are sent together by their deadline, or at shutdown.
 func TestPatienceEnds(t *testing.T) {
 	r := newReplicaRig(t)
-	r.hear(2, paxos.Message{Kind: paxos.KindAccepted, Ballot: paxos.MakeBallot(1, 1)})
-	accept := paxos.Message{Kind: paxos.KindAccept, Ballot: paxos.MakeBallot(1, 1)}
+	r.hear(2, paxos.Message{Kind: wire.KindAccepted, Ballot: wire.MakeBallot(1, 1)})
+	accept := paxos.Message{Kind: wire.KindAccept, Ballot: wire.MakeBallot(1, 1)}
 	for range 2 {
 		if left := r.say(accept); left != "b" {
 			t.Fatalf("it left at once for %q", left)
@@ -114,12 +115,12 @@ func TestPatienceEnds(t *testing.T) {
 	}
 	r.now += sleepCoalesceDelay
 	r.cycle()
-	if n := r.kinds("c")[paxos.KindAccept]; n != 2 || len(r.ports["c"].Sent) != 1 {
+	if n := r.kinds("c")[wire.KindAccept]; n != 2 || len(r.ports["c"].Sent) != 1 {
 		t.Errorf("%d proposals left in %d frames, want 2 in one", n, len(r.ports["c"].Sent))
 	}
 	r.say(accept)
 	r.node.Leave()
-	if n := r.kinds("c")[paxos.KindAccept]; n != 1 {
+	if n := r.kinds("c")[wire.KindAccept]; n != 1 {
 		t.Errorf("%d proposals left at the end, want 1", n)
 	}
 }
@@ -128,12 +129,12 @@ func TestPatienceEnds(t *testing.T) {
 func TestLearnerWaitsForWhatIsHeldBack(t *testing.T) {
 	r := newReplicaRig(t)
 	r.cycle()
-	r.hear(2, paxos.Message{Kind: paxos.KindOK}) // it tells a round trip
-	r.hear(2, paxos.Message{Kind: paxos.KindHeartbeat, Ballot: paxos.MakeBallot(1, 2), High: 1})
+	r.hear(2, paxos.Message{Kind: wire.KindOK}) // it tells a round trip
+	r.hear(2, paxos.Message{Kind: wire.KindHeartbeat, Ballot: wire.MakeBallot(1, 2), High: 1})
 	for _, asks := range []bool{false, true} {
 		r.now += sleepCoalesceDelay * 3 / 4
 		r.cycle()
-		if n := r.kinds("b")[paxos.KindRepeat]; (n > 0) != asks {
+		if n := r.kinds("b")[wire.KindRepeat]; (n > 0) != asks {
 			t.Errorf("it asked %d times; should it have: %v", n, asks)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // steady is a Source that keeps the client busy and allocates nothing.
@@ -175,7 +176,7 @@ func TestNothingWaitsForATimer(t *testing.T) {
 	for _, q := range p.processes {
 		c := &q.node.Counters
 		if c.InboxFull+c.NoFrame+c.TxDropped+c.NoRoute+c.TooLong != 0 ||
-			c.Dropped != [paxos.NumDrops]uint64{} {
+			c.Dropped != [wire.NumDrops]uint64{} {
 			t.Errorf("something was dropped: %+v", c)
 		}
 	}

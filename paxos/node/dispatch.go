@@ -50,8 +50,8 @@ func (n *Node) readFrame() {
 			from, to := rolesFor(m)
 			if in.Roles&from != 0 && n.enqueue(m, in.To, to) {
 				n.Counters.Messages++
-			} else if m.Kind != paxos.KindAdmin || !n.takeAdmin(m) {
-				n.net.Reject(paxos.DropRole)
+			} else if m.Kind != wire.KindAdmin || !n.takeAdmin(m) {
+				n.net.Reject(wire.DropRole)
 			}
 		}
 	case transport.Bootstrap:

@@ -9,6 +9,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
 
@@ -18,29 +19,29 @@ var ways = []struct {
 	flags    uint8
 	from, to cluster.Roles
 }{
-	{paxos.KindSubmit, 0, roles("c"), roles("p")},
-	{paxos.KindBusy, 0, roles("p"), roles("c")},
-	{paxos.KindPrepare, 0, roles("p"), roles("a")},
-	{paxos.KindPromise, 0, roles("a"), roles("p")},
-	{paxos.KindPreempted, 0, roles("a"), roles("p")},
-	{paxos.KindAccept, 0, roles("p"), roles("al")},
-	{paxos.KindAccepted, 0, roles("a"), roles("pl")},
-	{paxos.KindHeartbeat, 0, roles("p"), roles("apl")},
-	{paxos.KindReply, 0, roles("l"), roles("c")},
-	{paxos.KindHi, 0, roles("l"), roles("ap")},
-	{paxos.KindOK, 0, roles("ap"), roles("l")},
-	{paxos.KindDelete, 0, roles("l"), roles("ap")},
-	{paxos.KindHi, paxos.FlagClient, roles("c"), roles("l")},
-	{paxos.KindOK, paxos.FlagClient, roles("l"), roles("c")},
-	{paxos.KindDelete, paxos.FlagClient, roles("c"), roles("l")},
-	{paxos.KindRepeat, 0, roles("lp"), roles("a")},
-	{paxos.KindStored, 0, roles("a"), roles("lp")},
-	{paxos.KindTrimmed, 0, roles("a"), roles("lp")},
-	{paxos.KindRefused, 0, roles("a"), roles("p")},
-	{paxos.KindStateAsk, 0, roles("l"), roles("l")},
-	{paxos.KindStatePart, 0, roles("l"), roles("l")},
+	{wire.KindSubmit, 0, roles("c"), roles("p")},
+	{wire.KindBusy, 0, roles("p"), roles("c")},
+	{wire.KindPrepare, 0, roles("p"), roles("a")},
+	{wire.KindPromise, 0, roles("a"), roles("p")},
+	{wire.KindPreempted, 0, roles("a"), roles("p")},
+	{wire.KindAccept, 0, roles("p"), roles("al")},
+	{wire.KindAccepted, 0, roles("a"), roles("pl")},
+	{wire.KindHeartbeat, 0, roles("p"), roles("apl")},
+	{wire.KindReply, 0, roles("l"), roles("c")},
+	{wire.KindHi, 0, roles("l"), roles("ap")},
+	{wire.KindOK, 0, roles("ap"), roles("l")},
+	{wire.KindDelete, 0, roles("l"), roles("ap")},
+	{wire.KindHi, wire.FlagClient, roles("c"), roles("l")},
+	{wire.KindOK, wire.FlagClient, roles("l"), roles("c")},
+	{wire.KindDelete, wire.FlagClient, roles("c"), roles("l")},
+	{wire.KindRepeat, 0, roles("lp"), roles("a")},
+	{wire.KindStored, 0, roles("a"), roles("lp")},
+	{wire.KindTrimmed, 0, roles("a"), roles("lp")},
+	{wire.KindRefused, 0, roles("a"), roles("p")},
+	{wire.KindStateAsk, 0, roles("l"), roles("l")},
+	{wire.KindStatePart, 0, roles("l"), roles("l")},
 	{18, 0, 0, 0}, // reserved
-	{paxos.KindSession, 0, roles("l"), roles("c")},
+	{wire.KindSession, 0, roles("l"), roles("c")},
 }
 
 // roles parses a set of roles, a letter for each.
@@ -77,12 +78,12 @@ func TestMessageTable(t *testing.T) {
 		for sender, from := range remote {
 			for taker, to := range local {
 				message := paxos.Message{Kind: way.kind, Flags: way.flags,
-					Ballot:   paxos.MakeBallot(1, proposer9),
-					Promised: paxos.MakeBallot(2, proposer9)}
+					Ballot:   wire.MakeBallot(1, proposer9),
+					Promised: wire.MakeBallot(2, proposer9)}
 				before := r.node.Counters
 				taken := r.border(from.endpoint, r.frame(from.id, to, message))[taker]
 				allowed := way.from.Has(sender) && way.to.Has(taker)
-				dropped := r.node.Counters.Dropped[paxos.DropRole] - before.Dropped[paxos.DropRole]
+				dropped := r.node.Counters.Dropped[wire.DropRole] - before.Dropped[wire.DropRole]
 				if allowed != (taken == 1) || allowed != (dropped == 0) ||
 					r.node.Counters.Messages-before.Messages != uint64(taken) {
 					t.Errorf("%v (flags %d) from a %v to a %v: taken %d times, dropped %d times",
@@ -113,8 +114,8 @@ func TestMessageForTwoRolesOfANode(t *testing.T) {
 	f := rigFile(t)
 	f.Nodes[3].Roles |= f.Nodes[4].Roles // node 4 is proposer and learner
 	r := newRig(t, f, "m", nil)
-	got := r.border("a", r.frame(acceptor1, proposer4, paxos.Message{Kind: paxos.KindAccepted,
-		Ballot: paxos.MakeBallot(1, proposer4)}))
+	got := r.border("a", r.frame(acceptor1, proposer4, paxos.Message{Kind: wire.KindAccepted,
+		Ballot: wire.MakeBallot(1, proposer4)}))
 	if got[cluster.Proposer] != 1 || got[cluster.Learner] != 1 ||
 		r.node.Counters.Messages != 1 {
 		t.Errorf("it was taken by %v", got)
@@ -125,7 +126,7 @@ func TestMessageForTwoRolesOfANode(t *testing.T) {
 func TestFramesDropped(t *testing.T) {
 	r := newRig(t, rigFile(t), "m", nil)
 	sound := func() []byte {
-		return r.frame(acceptor1, proposer4, paxos.Message{Kind: paxos.KindTrimmed, Low: 7})
+		return r.frame(acceptor1, proposer4, paxos.Message{Kind: wire.KindTrimmed, Low: 7})
 	}
 	spoilt := func(at int, value byte) []byte {
 		b := sound()
@@ -145,18 +146,18 @@ func TestFramesDropped(t *testing.T) {
 		return foreign(h)
 	}
 	for drop, b := range map[paxos.Drop][]byte{
-		paxos.DropShort:       sound()[:paxos.FrameHeaderSize-1],
-		paxos.DropMagic:       spoilt(0, 'x'),
-		paxos.DropVersion:     spoilt(2, 9),
-		paxos.DropFrameKind:   spoilt(3, 9),
-		paxos.DropCheck:       spoilt(paxos.FrameHeaderSize+9, 0xee),
-		paxos.DropCluster:     with(func(h *paxos.FrameHeader) { h.Cluster++ }),
-		paxos.DropGroup:       with(func(h *paxos.FrameHeader) { h.Group++ }),
-		paxos.DropSettings:    with(func(h *paxos.FrameHeader) { h.Settings++ }),
-		paxos.DropSource:      with(func(h *paxos.FrameHeader) { h.Sender = acceptor2 }),
-		paxos.DropSender:      with(func(h *paxos.FrameHeader) { h.Sender = 40 }),
-		paxos.DropDestination: with(func(h *paxos.FrameHeader) { h.Destination = 40 }),
-		paxos.DropRole:        r.frame(acceptor1, client6, paxos.Message{Kind: paxos.KindTrimmed}),
+		wire.DropShort:       sound()[:paxos.FrameHeaderSize-1],
+		wire.DropMagic:       spoilt(0, 'x'),
+		wire.DropVersion:     spoilt(2, 9),
+		wire.DropFrameKind:   spoilt(3, 9),
+		wire.DropCheck:       spoilt(paxos.FrameHeaderSize+9, 0xee),
+		wire.DropCluster:     with(func(h *paxos.FrameHeader) { h.Cluster++ }),
+		wire.DropGroup:       with(func(h *paxos.FrameHeader) { h.Group++ }),
+		wire.DropSettings:    with(func(h *paxos.FrameHeader) { h.Settings++ }),
+		wire.DropSource:      with(func(h *paxos.FrameHeader) { h.Sender = acceptor2 }),
+		wire.DropSender:      with(func(h *paxos.FrameHeader) { h.Sender = 40 }),
+		wire.DropDestination: with(func(h *paxos.FrameHeader) { h.Destination = 40 }),
+		wire.DropRole:        r.frame(acceptor1, client6, paxos.Message{Kind: wire.KindTrimmed}),
 	} {
 		before := r.node.Counters
 		got := r.border("a", b)
@@ -180,7 +181,7 @@ func TestUnknownKindIsSkipped(t *testing.T) {
 		b := make([]byte, fakeport.MTU)
 		var w paxos.FrameWriter
 		w.Start(b, r.node.header(acceptor1, proposer4))
-		m := paxos.Message{Kind: paxos.KindTrimmed, Low: 7}
+		m := paxos.Message{Kind: wire.KindTrimmed, Low: 7}
 		for range 3 {
 			w.Append(&m)
 		}
@@ -188,9 +189,9 @@ func TestUnknownKindIsSkipped(t *testing.T) {
 		second[0] = 0xfe
 		second[2] = byte(size)
 		second[3] = byte(size >> 8)
-		before := r.node.Counters.Dropped[paxos.DropKind]
+		before := r.node.Counters.Dropped[wire.DropKind]
 		got := r.border("a", b[:w.Finish()])[cluster.Proposer]
-		dropped := r.node.Counters.Dropped[paxos.DropKind] - before
+		dropped := r.node.Counters.Dropped[wire.DropKind] - before
 		if got != want || dropped != 1 {
 			t.Errorf("unknown message of size %d: %d others arrive, want %d; %d are dropped", size,
 				got, want, dropped)
@@ -202,7 +203,7 @@ func TestUnknownKindIsSkipped(t *testing.T) {
 func TestInboxOverflow(t *testing.T) {
 	r := newRig(t, rigFile(t), "m", nil)
 	s := r.roleOf(learner5, cluster.Learner)
-	m := paxos.Message{Kind: paxos.KindTrimmed, From: acceptor1, To: learner5}
+	m := paxos.Message{Kind: wire.KindTrimmed, From: acceptor1, To: learner5}
 	for range cap(s.inbox) + 3 {
 		r.node.enqueue(&m, paxos.SetOf(learner5), cluster.Learner)
 	}
@@ -224,8 +225,8 @@ func TestEqualMessagesShareAFrame(t *testing.T) {
 	for step, frames := range []int{1, 2} {
 		s.out.Reset()
 		for i, to := range []paxos.NodeID{acceptor1, acceptor3, acceptor2, learner5} {
-			m := s.out.Send(paxos.KindAccept, to)
-			m.Ballot, m.Instance = paxos.MakeBallot(1, proposer4), paxos.Instance(step*i)
+			m := s.out.Send(wire.KindAccept, to)
+			m.Ballot, m.Instance = wire.MakeBallot(1, proposer4), paxos.Instance(step*i)
 		}
 		r.node.sendOutbox(s)
 		r.node.net.Flush()

@@ -8,6 +8,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/config"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
@@ -37,7 +38,7 @@ func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.Accepto
 	}
 	r.durable = &storage.AcceptorLog{Log: &nodeLog.Log, NodeLog: nodeLog, Loss: loss,
 		SlowAfter: int64(c.File.Timing.LeaderTimeout / 2), HungAfter: int64(c.File.Timing.Lease),
-		Held: paxos.NewHeld(2*c.Sizes.Outbox, 2*c.Sizes.Arena)}
+		Held: storage.NewHeld(2*c.Sizes.Outbox, 2*c.Sizes.Arena)}
 	r.votedBefore = marked
 	if loss.Pending() && (marked || r.noVoteReason != "") {
 		r.noVoteReason = fmt.Sprintf("%v, so it has lost promises. It rejoins automatically; a "+
@@ -164,7 +165,7 @@ func (n *Node) Logs(visit func(l *wal.Log, s wal.Store)) {
 }
 
 func (c *Config) logConfig(id uint16) wal.Config {
-	maxBatch := paxos.LargestBatch(c.MTU, config.StoredValue(c.File, c.MTU, &c.Sizes))
+	maxBatch := wire.LargestBatch(c.MTU, config.StoredValue(c.File, c.MTU, &c.Sizes))
 	lc := config.WAL(c.File, id, &c.Sizes, maxBatch, c.Draw)
 	lc.Buffers = c.Memory
 	return lc

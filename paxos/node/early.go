@@ -1,6 +1,9 @@
 package node
 
-import "wirepaxos/paxos"
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
+)
 
 // earlyFlush lets a cycle without a backlog send first, and keep the books afterwards. The roles
 // take the same steps and write the same messages. Only the order in which they leave differs:
@@ -39,11 +42,11 @@ func (n *Node) planEarlyFlush(c *Config) {
 
 // whoMayWait returns the nodes that are not on the way of the value which has just arrived.
 func (n *Node) whoMayWait() paxos.NodeSet {
-	if in := n.roles.acceptors[0].inbox; len(in) > 0 && in[0].Kind == paxos.KindAccept {
+	if in := n.roles.acceptors[0].inbox; len(in) > 0 && in[0].Kind == wire.KindAccept {
 		return n.net.BehindReply()
 	}
 	for _, p := range n.roles.proposers {
-		if len(p.inbox) > 0 && p.inbox[0].Kind == paxos.KindSubmit {
+		if len(p.inbox) > 0 && p.inbox[0].Kind == wire.KindSubmit {
 			return n.net.BehindFollower(&p.inbox[0])
 		}
 	}
@@ -53,7 +56,7 @@ func (n *Node) whoMayWait() paxos.NodeSet {
 // postpone keeps an Accept or a vote for those nodes that may wait, and returns the others.
 func (n *Node) postpone(sender int, m *paxos.Message, to paxos.NodeSet) (now paxos.NodeSet) {
 	e := &n.early
-	if m.Kind != paxos.KindAccept && m.Kind != paxos.KindAccepted {
+	if m.Kind != wire.KindAccept && m.Kind != wire.KindAccepted {
 		return to
 	}
 	if e.n == len(e.waiting) { // m must not overtake them, since that would look like a loss

@@ -11,6 +11,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
 
@@ -51,7 +52,7 @@ func (p *tracedPort) Flush() {
 		for _, rest, _ := p.path.nodes[p.id].parse(frame); len(rest) > 0; {
 			var m paxos.Message
 			rest, _ = paxos.Decode(rest, &m)
-			if m.Kind != paxos.KindAck && m.Kind != paxos.KindHi {
+			if m.Kind != wire.KindAck && m.Kind != wire.KindHi {
 				sent = append(sent, fmt.Sprintf("%v>%d", m.Kind, to.place))
 			}
 		}
@@ -204,8 +205,8 @@ func TestPostponedKeepTheirOrder(t *testing.T) {
 	var list []paxos.Message
 	var want, got []paxos.Instance
 	for i := range paxos.Instance(3 * len(n.early.waiting)) {
-		list, want = append(list, paxos.Message{Kind: paxos.KindAccept, To: to, Instance: i,
-			Ballot: paxos.MakeBallot(1, 1)}), append(want, i)
+		list, want = append(list, paxos.Message{Kind: wire.KindAccept, To: to, Instance: i,
+			Ballot: wire.MakeBallot(1, 1)}), append(want, i)
 	}
 	n.early.later = paxos.SetOf(to)
 	n.send(n.roles.proposers[0].localRole, list)
@@ -227,8 +228,8 @@ func TestPostponedKeepTheirJoinEpoch(t *testing.T) {
 	castIn := a.Seat() + 1
 	n.net.SetJoinEpoch(a.index, castIn)
 	n.early.later = leader.here
-	n.send(a.localRole, []paxos.Message{{Kind: paxos.KindAccepted, To: to,
-		Ballot: paxos.MakeBallot(1, to)}})
+	n.send(a.localRole, []paxos.Message{{Kind: wire.KindAccepted, To: to,
+		Ballot: wire.MakeBallot(1, to)}})
 	n.setJoinEpoch(a)
 	p.cycle(2)
 	leader.receive(0)

@@ -8,6 +8,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/wal"
 )
 
@@ -77,7 +79,7 @@ func TestNodeEndsAfterAFailedWrite(t *testing.T) {
 	t.Parallel()
 	r := newRestored(t)
 	log := r.node.disk.logs[0].WAL
-	log.Append([]paxos.Record{{Kind: paxos.RecordPromise, Ballot: leaderBallot}}, 0)
+	log.Append([]paxos.Record{{Kind: outbox.RecordPromise, Ballot: leaderBallot}}, 0)
 	if _, ok := log.Next(r.now); !ok || r.checkDisks() != nil {
 		t.Fatalf("nothing is written, or the node ends: %v", r.checkDisks())
 	}
@@ -95,8 +97,8 @@ func TestTrustEndsADoubt(t *testing.T) {
 	r.receive("p", r.frame(proposer9, acceptor1, r.walPosition(0)))
 	local := r.roleOf(acceptor1, cluster.Acceptor)
 	a := local.owner.acceptor
-	r.receive("p", r.frame(proposer9, acceptor1, paxos.Message{Kind: paxos.KindHeartbeat,
-		Ballot: paxos.MakeBallot(1, proposer9), Sent: 1}))
+	r.receive("p", r.frame(proposer9, acceptor1, paxos.Message{Kind: wire.KindHeartbeat,
+		Ballot: wire.MakeBallot(1, proposer9), Sent: 1}))
 	a.Doubt()
 	unready := func() bool {
 		return strings.Contains(strings.Join(r.node.Unready(r.now), "\n"), "acceptor 1 ")

@@ -3,6 +3,7 @@ package node
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
@@ -67,5 +68,5 @@ func (n *Node) noteRival(now paxos.Time, h *control.ClusterHealth) {
 
 // isFencedOff reports whether a closed fence drops a message. The rollback check goes on behind it.
 func isFencedOff(m paxos.Message) bool {
-	return m.Kind != paxos.KindRecall && m.Kind != paxos.KindWord && m.Kind != paxos.KindMembers
+	return m.Kind != wire.KindRecall && m.Kind != wire.KindWord && m.Kind != wire.KindMembers
 }

@@ -10,6 +10,7 @@ import (
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/seal"
@@ -162,13 +163,13 @@ func TestFenceLetsTheRollbackCheckPass(t *testing.T) {
 	n, s := r.node, r.roleOf(acceptor3, cluster.Acceptor)
 	n.fence, n.fenced = bootstrap.NewFence(bootstrap.Status{}, sys.Random), s
 	s.owner.acceptor.unmarked = false
-	for _, k := range []paxos.Kind{paxos.KindAccept, paxos.KindWord, paxos.KindRead} {
+	for _, k := range []paxos.Kind{wire.KindAccept, wire.KindWord, wire.KindRead} {
 		s.inbox = append(s.inbox, paxos.Message{Kind: k, From: proposer9})
 	}
 	var got []paxos.Message
 	n.hooks.observe = func(step Stepped) { got = step.In }
 	n.stepRole(r.now, s)
-	if len(got) != 1 || got[0].Kind != paxos.KindWord {
+	if len(got) != 1 || got[0].Kind != wire.KindWord {
 		t.Errorf("the acceptor got %v", got)
 	}
 }

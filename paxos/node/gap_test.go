@@ -7,6 +7,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A learner without an application, or with one that allows gaps, installs only the learner's part
@@ -66,7 +67,7 @@ func TestApplicationMissesValues(t *testing.T) {
 		s.States = nil
 		s.Observe = func(step Stepped) {
 			if n := len(step.Out.Now); id == 7 && n > 0 && x.learner(7).Missed() > 0 &&
-				step.Out.Now[n-1].Kind != paxos.KindDelete {
+				step.Out.Now[n-1].Kind != wire.KindDelete {
 				t.Errorf("it sends %v after it has left", step.Out.Now[n-1].Kind)
 			}
 		}
@@ -108,7 +109,7 @@ func TestOffersOfBothKinds(t *testing.T) {
 		for id := paxos.NodeID(6); id <= 7 && k%10 == 0; id++ {
 			r := x.learners[id]
 			r.ports["e4"].In = append(r.ports["e4"].In,
-				r.frame(4, id, paxos.Message{Kind: paxos.KindOK}))
+				r.frame(4, id, paxos.Message{Kind: wire.KindOK}))
 		}
 		x.pass(5, 6, 7)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/wal"
 )
 
@@ -26,7 +27,7 @@ func newRestored(t *testing.T) *rig {
 
 // walPosition is a node's reply to acceptor 1 with the WAL position that it saw acknowledged.
 func (r *rig) walPosition(position uint64) paxos.Message {
-	return paxos.Message{Kind: paxos.KindWord, Token: uint64(r.node.incarnation),
+	return paxos.Message{Kind: wire.KindWord, Token: uint64(r.node.incarnation),
 		Generation: uint32(paxos.FirstEpoch), Sequence: position}
 }
 
@@ -67,14 +68,14 @@ func (r *rig) writeLogs() {
 }
 
 var (
-	leaderBallot = paxos.MakeBallot(1, proposer9)
-	heartbeat    = paxos.Message{Kind: paxos.KindHeartbeat, Ballot: leaderBallot}
+	leaderBallot = wire.MakeBallot(1, proposer9)
+	heartbeat    = paxos.Message{Kind: wire.KindHeartbeat, Ballot: leaderBallot}
 )
 
 // readmit returns the message that readmits acceptor 1 in epoch 2, as the only voter.
 func (r *rig) readmit() paxos.Message {
 	voter := binary.LittleEndian.AppendUint64(nil, uint64(r.node.incarnation))
-	return paxos.Message{Kind: paxos.KindMembers, Epoch: 2, Instance: 1 << 12,
+	return paxos.Message{Kind: wire.KindMembers, Epoch: 2, Instance: 1 << 12,
 		Data: append(voter, 2, 0, 0, 0, byte(acceptor1), 2, 0, 0)}
 }
 
@@ -82,9 +83,9 @@ func (r *rig) readmit() paxos.Message {
 func TestOpenFrameEndsWithItsSeat(t *testing.T) {
 	r := newRestored(t)
 	r.answerRecall()
-	hi := paxos.Message{Kind: paxos.KindHi, LeaseMs: 1000} // the proposer answers first
+	hi := paxos.Message{Kind: wire.KindHi, LeaseMs: 1000} // the proposer answers first
 	r.receive("p", r.frame(proposer9, acceptor1, hi, r.walPosition(900), heartbeat))
-	if epochs := r.takeJoinEpochs(paxos.KindRefused); !slices.Equal(epochs, []paxos.Epoch{0}) {
+	if epochs := r.takeJoinEpochs(wire.KindRefused); !slices.Equal(epochs, []paxos.Epoch{0}) {
 		t.Errorf("refusals for lost promises travel under the seats %v, want one under 0", epochs)
 	}
 }
@@ -95,7 +96,7 @@ func TestStepHasOneSeat(t *testing.T) {
 	r.answerRecall()
 	r.receive("p", r.frame(proposer9, acceptor1, r.walPosition(900)))
 	r.receive("p", r.frame(proposer9, acceptor1, heartbeat, r.readmit()))
-	if epochs := r.takeJoinEpochs(paxos.KindRefused); slices.Contains(epochs, 2) {
+	if epochs := r.takeJoinEpochs(wire.KindRefused); slices.Contains(epochs, 2) {
 		t.Errorf("refusals for lost promises travel under the seats %v", epochs)
 	}
 }
@@ -104,16 +105,16 @@ func TestStepHasOneSeat(t *testing.T) {
 func TestHeldMessagesEndWithTheirSeat(t *testing.T) {
 	r := newRestored(t)
 	r.answerRecall()
-	prepare := paxos.Message{Kind: paxos.KindPrepare, Ballot: leaderBallot}
+	prepare := paxos.Message{Kind: wire.KindPrepare, Ballot: leaderBallot}
 	r.receive("p", r.frame(proposer9, acceptor1, r.walPosition(0), prepare))
 	r.receive("p", r.frame(proposer9, acceptor1, r.readmit()))
 	r.writeLogs()
-	if epochs := r.takeJoinEpochs(paxos.KindPromise); len(epochs) != 0 {
+	if epochs := r.takeJoinEpochs(wire.KindPromise); len(epochs) != 0 {
 		t.Errorf("a promise of seat 1 travels under the seats %v", epochs)
 	}
 	r.receive("p", r.frame(proposer9, acceptor1, prepare))
 	r.writeLogs()
-	if epochs := r.takeJoinEpochs(paxos.KindPromise); !slices.Equal(epochs, []paxos.Epoch{2}) {
+	if epochs := r.takeJoinEpochs(wire.KindPromise); !slices.Equal(epochs, []paxos.Epoch{2}) {
 		t.Errorf("the next promise travels under the seats %v, want one under 2", epochs)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/wal"
 )
 
@@ -27,7 +28,7 @@ func TestDeliversWithoutItsDisk(t *testing.T) {
 	leaderAnswers := func() bool {
 		r := x.learners[7]
 		r.ports["e4"].In = append(r.ports["e4"].In,
-			r.frame(4, 7, paxos.Message{Kind: paxos.KindOK}))
+			r.frame(4, 7, paxos.Message{Kind: wire.KindOK}))
 		x.pass(5, 7)
 		return l.Counts()
 	}

@@ -11,6 +11,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/seal"
 )
@@ -19,9 +20,9 @@ var testKeys = seal.Keys{seal.NewKey()}
 
 // A client with a key of its own may only use sessions that it opened. Others may resume any.
 func TestSessionsOfOthers(t *testing.T) {
-	resume := []client.SessionID{{Client: paxos.MakeClientID(7, 1<<40), Generation: 1}}
+	resume := []client.SessionID{{Client: wire.MakeClientID(7, 1<<40), Generation: 1}}
 	for _, endpoint := range []string{"c", "d"} { // on "d" it is alone
-		reason, alone := paxos.ReasonNone, endpoint == "d"
+		reason, alone := wire.ReasonNone, endpoint == "d"
 		m := openNode(t, func(f *cluster.File, c *Config) {
 			c.Keys, f.Nodes[7].Endpoint = testKeys, endpoint
 			f.Nodes[6].Roles, f.Nodes[6].Endpoint = cluster.Client, "c"
@@ -29,10 +30,10 @@ func TestSessionsOfOthers(t *testing.T) {
 		})
 		v := paxos.Value{Client: resume[0].Client, Generation: 1, Sequence: 1, Oldest: 1, Node: 8}
 		batch, p := make([]byte, paxos.ValueOverhead), m.roleOf(4, cluster.Proposer)
-		p.inbox = append(p.inbox, paxos.Message{Kind: paxos.KindSubmit, From: 8,
+		p.inbox = append(p.inbox, paxos.Message{Kind: wire.KindSubmit, From: 8,
 			Data: batch[:paxos.PutValue(batch, 0, &v)]})
 		m.node.stepRole(1, p)
-		if (reason == paxos.ReasonMalformed) != alone {
+		if (reason == wire.ReasonMalformed) != alone {
 			t.Errorf("client on %q: the answer is %q", endpoint, reason)
 		}
 		err := m.node.checkResumed(8, resume)

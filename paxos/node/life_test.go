@@ -13,6 +13,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/node/internal/wiring"
 )
@@ -24,8 +25,8 @@ func TestRoutes(t *testing.T) {
 		if local := n.endpoint == "m"; local != (r.node.net.ProcessOf(n.id) == 0) {
 			t.Errorf("node %d is local: %v, or has a route", n.id, local)
 		} else if !local { // a frame for it that arrives here is forwarded
-			r.receive("a", r.frame(acceptor1, n.id, paxos.Message{Kind: paxos.KindTrimmed}))
-			if r.kinds(n.endpoint)[paxos.KindTrimmed] != 1 {
+			r.receive("a", r.frame(acceptor1, n.id, paxos.Message{Kind: wire.KindTrimmed}))
+			if r.kinds(n.endpoint)[wire.KindTrimmed] != 1 {
 				t.Errorf("node %d gets nothing through its port", n.id)
 			}
 		}
@@ -126,7 +127,7 @@ func TestLeave(t *testing.T) {
 	r := newRig(t, rigFile(t), "m", nil)
 	r.node.Leave()
 	for endpoint, want := range map[string]int{"a": 1, "b": 1, "p": 1, "l": 0, "c": 0} {
-		if got := r.kinds(endpoint)[paxos.KindDelete]; got != want {
+		if got := r.kinds(endpoint)[wire.KindDelete]; got != want {
 			t.Errorf("%d goodbyes went to %q, want %d", got, endpoint, want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
 
@@ -137,7 +138,7 @@ func TestFullQueueIsNoDrop(t *testing.T) {
 	c := newTrio(t)
 	c.run(100)
 	n := c.rigs[0].node
-	m := paxos.Message{Kind: paxos.KindAccept, To: 2, Data: make([]byte, 1000)}
+	m := paxos.Message{Kind: wire.KindAccept, To: 2, Data: make([]byte, 1000)}
 	for range 20_000 {
 		n.net.Send(0, &m)
 	}
@@ -154,7 +155,7 @@ func TestFreedLinkWakesTheRoles(t *testing.T) {
 	r := c.rigs[0]
 	n, client := r.node, r.node.nodes[0].client
 	for n.links.Of(2).Budget() > 0 {
-		n.net.Send(0, &paxos.Message{Kind: paxos.KindStatePart, To: 2, Data: make([]byte, 1000)})
+		n.net.Send(0, &paxos.Message{Kind: wire.KindStatePart, To: 2, Data: make([]byte, 1000)})
 	}
 	n.roles.all = []*localRole{client.localRole} // the others would send more
 	n.passes.fromAcceptor = nil

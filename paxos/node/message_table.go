@@ -3,6 +3,7 @@ package node
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // senderRoles and receiverRoles are the roles that may send, and that receive, a kind of message:
@@ -23,37 +24,37 @@ func init() {
 		kind     paxos.Kind
 		from, to cluster.Roles
 	}{
-		{paxos.KindSubmit, c, p},
-		{paxos.KindBusy, p, c},
-		{paxos.KindPrepare, p, a},
-		{paxos.KindPromise, a, p},
-		{paxos.KindPreempted, a, p},
-		{paxos.KindAccept, p, a | l},
-		{paxos.KindAccepted, a, l | p},
-		{paxos.KindHeartbeat, p, a | p | l},
-		{paxos.KindReply, l, c},
-		{paxos.KindHi, l, a | p},
-		{paxos.KindOK, a | p, l},
-		{paxos.KindDelete, l, a | p},
-		{paxos.KindRepeat, l | p, a},
-		{paxos.KindStored, a, l | p},
-		{paxos.KindTrimmed, a, l | p},
-		{paxos.KindRefused, a, p},
-		{paxos.KindHeard, a, p},
-		{paxos.KindProbe, p, a},
-		{paxos.KindProbed, a, p},
-		{paxos.KindHandover, p, p},
-		{paxos.KindSubmitPart, c, p},
-		{paxos.KindSession, l, c},
-		{paxos.KindMembers, a | p | l, a | p},
-		{paxos.KindStateAsk, l, l},
-		{paxos.KindStatePart, l, l},
-		{paxos.KindHash, l, l},
-		{paxos.KindDigest, l, l},
-		{paxos.KindRead, l, a},
-		{paxos.KindReadMark, a, l},
-		{paxos.KindRecall, a, a | p | l},
-		{paxos.KindWord, a | p | l, a},
+		{wire.KindSubmit, c, p},
+		{wire.KindBusy, p, c},
+		{wire.KindPrepare, p, a},
+		{wire.KindPromise, a, p},
+		{wire.KindPreempted, a, p},
+		{wire.KindAccept, p, a | l},
+		{wire.KindAccepted, a, l | p},
+		{wire.KindHeartbeat, p, a | p | l},
+		{wire.KindReply, l, c},
+		{wire.KindHi, l, a | p},
+		{wire.KindOK, a | p, l},
+		{wire.KindDelete, l, a | p},
+		{wire.KindRepeat, l | p, a},
+		{wire.KindStored, a, l | p},
+		{wire.KindTrimmed, a, l | p},
+		{wire.KindRefused, a, p},
+		{wire.KindHeard, a, p},
+		{wire.KindProbe, p, a},
+		{wire.KindProbed, a, p},
+		{wire.KindHandover, p, p},
+		{wire.KindSubmitPart, c, p},
+		{wire.KindSession, l, c},
+		{wire.KindMembers, a | p | l, a | p},
+		{wire.KindStateAsk, l, l},
+		{wire.KindStatePart, l, l},
+		{wire.KindHash, l, l},
+		{wire.KindDigest, l, l},
+		{wire.KindRead, l, a},
+		{wire.KindReadMark, a, l},
+		{wire.KindRecall, a, a | p | l},
+		{wire.KindWord, a | p | l, a},
 	} {
 		senderRoles[row.kind], receiverRoles[row.kind] = row.from, row.to
 	}
@@ -62,11 +63,11 @@ func init() {
 // rolesFor returns the roles that may send m and those that receive it. Registration messages have
 // two uses: from client to learner, and from learner to acceptors and proposers.
 func rolesFor(m *paxos.Message) (from, to cluster.Roles) {
-	if m.Flags&paxos.FlagClient != 0 {
+	if m.Flags&wire.FlagClient != 0 {
 		switch m.Kind {
-		case paxos.KindHi, paxos.KindDelete:
+		case wire.KindHi, wire.KindDelete:
 			return cluster.Client, cluster.Learner
-		case paxos.KindOK:
+		case wire.KindOK:
 			return cluster.Learner, cluster.Client
 		}
 	}

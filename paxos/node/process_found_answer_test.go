@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
 	"wirepaxos/paxos/seal"
@@ -76,7 +77,7 @@ func TestAnsweringAllocatesNothing(t *testing.T) {
 	}
 	ask(question(nil))
 	ask(question(seal.New(seal.Config{Keys: seal.Keys{seal.NewKey()}})))
-	if d := p.node.Counters.Dropped; d[paxos.DropPlain] != 1 || d[paxos.DropSeal] != 1 {
+	if d := p.node.Counters.Dropped; d[wire.DropPlain] != 1 || d[wire.DropSeal] != 1 {
 		t.Errorf("dropped: %v", d)
 	}
 }
@@ -84,7 +85,7 @@ func TestAnsweringAllocatesNothing(t *testing.T) {
 func TestUnlistedAskerNeedsAKey(t *testing.T) {
 	p, _, ask := newSite(t).alone()
 	ask(question(nil))
-	if p.node.Counters.Dropped[paxos.DropSource] != 1 || p.ports[0].Counters().TxFrames != 0 {
+	if p.node.Counters.Dropped[wire.DropSource] != 1 || p.ports[0].Counters().TxFrames != 0 {
 		t.Errorf("dropped: %v; port: %+v", p.node.Counters.Dropped, p.ports[0].Counters())
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // keyChecker is a log that fails a test if a record has a key twice.
@@ -34,8 +36,8 @@ func TestRecordsHaveNoKeyTwice(t *testing.T) {
 	log := slog.New(keyChecker{slog.DiscardHandler, t})
 	for kind := paxos.EventLeading; kind.String() != "?"; kind++ {
 		e := paxos.Event{Kind: kind, Node: 1, Instance: 1, Count: 1, Level: paxos.Level{Library: 1},
-			Ballot: paxos.MakeBallot(2, 4), Other: paxos.MakeBallot(3, 9),
-			Leadership: paxos.Leadership{Cause: paxos.CauseStuck}}
+			Ballot: wire.MakeBallot(2, 4), Other: wire.MakeBallot(3, 9),
+			Leadership: paxos.Leadership{Cause: outbox.CauseStuck}}
 		logNotice(log, &Notice{Node: 4, Event: e})
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // toldLog collects the records of Spec.Log.
@@ -43,7 +45,7 @@ func TestDropsAreToldBySource(t *testing.T) {
 	var told toldLog
 	r := newRig(t, rigFile(t), "m", func(s *Spec) { s.Log = told.log() })
 	look := func() { r.logDrops(func(read func()) error { read(); return nil }) }
-	sound := r.frame(acceptor1, proposer4, paxos.Message{Kind: paxos.KindTrimmed})
+	sound := r.frame(acceptor1, proposer4, paxos.Message{Kind: wire.KindTrimmed})
 	altered := bytes.Clone(sound)
 	altered[len(altered)-1]++
 	const dropped = `{"level":"WARN","msg":"frames were dropped","group":1,"node":3,"reason":`
@@ -64,7 +66,7 @@ func TestDropsAreToldBySource(t *testing.T) {
 		told.expect(t)
 	}
 	r.logDrops(func(func()) error { return fmt.Errorf("the loop hangs") })
-	if c := r.node.Counters.Dropped; c[paxos.DropCheck] != 8 || c[paxos.DropSource] != 2 {
+	if c := r.node.Counters.Dropped; c[wire.DropCheck] != 8 || c[wire.DropSource] != 2 {
 		t.Errorf("counted %v", c)
 	}
 }
@@ -76,8 +78,8 @@ func TestEventsAreRecords(t *testing.T) {
 		event paxos.Event
 		want  string
 	}{
-		{paxos.Event{Kind: paxos.EventPreempted, Ballot: paxos.MakeBallot(2, 4),
-			Other: paxos.MakeBallot(3, 9)},
+		{paxos.Event{Kind: paxos.EventPreempted, Ballot: wire.MakeBallot(2, 4),
+			Other: wire.MakeBallot(3, 9)},
 			`"event":"preempted","ballot":"2.4","other_ballot":"3.9"`},
 		{paxos.Event{Kind: paxos.EventStoreFull, Node: 1, Instance: 70},
 			`"event":"store-full","peer":1,"instance":70`},
@@ -87,8 +89,8 @@ func TestEventsAreRecords(t *testing.T) {
 			`"event":"changing","peer":2,"replaces":1`},
 		{paxos.Event{Kind: paxos.EventHeldBack, Node: 5, Count: 900},
 			`"event":"held-back","peer":5,"count":900`},
-		{paxos.Event{Kind: paxos.EventResigned, Ballot: paxos.MakeBallot(2, 4),
-			Leadership: paxos.Leadership{Cause: paxos.CauseStuck}},
+		{paxos.Event{Kind: paxos.EventResigned, Ballot: wire.MakeBallot(2, 4),
+			Leadership: paxos.Leadership{Cause: outbox.CauseStuck}},
 			`"event":"resigned","ballot":"2.4","reason":"stuck"`},
 	} {
 		logNotice(told.log(), &Notice{Node: 4, Role: cluster.Proposer, Event: c.event})

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Many health warnings derive from counters that only grow. Such a warning is shown only while its
@@ -109,7 +109,7 @@ func (h *faultHistory) recent(s *control.Status) *control.Status {
 			*n = 0
 		}
 	}
-	if c.Border.Dropped[paxos.DropSettings] == 0 {
+	if c.Border.Dropped[wire.DropSettings] == 0 {
 		c.Senders = nil // any with another cluster file has ended
 	}
 	return &c

@@ -10,6 +10,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -87,7 +88,7 @@ func TestWarningsOfAProcessEnd(t *testing.T) {
 	s := newSite(t)
 	s.writeKey(seal.Keys{seal.NewKey()})
 	r := newRig(t, rigFile(t), "m", func(spec *Spec) { spec.KeyFile = s.key })
-	r.node.Counters.Dropped[paxos.DropSender] = 4711
+	r.node.Counters.Dropped[wire.DropSender] = 4711
 	r.ports["b"].Counters().RxStrangers = 1
 	r.roleOf(proposer4, cluster.Proposer).owner.proposer.Counters.Reborn = 4711
 	r.roleOf(learner5, cluster.Learner).owner.learner.Counters.Reborn = 4711

@@ -10,6 +10,7 @@ import (
 
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/roster"
 )
 
@@ -53,7 +54,7 @@ func (p *Process) relay(request string, answer any, wait time.Duration) (answere
 				continue
 			}
 			text += m.text
-			if m.flags&paxos.FlagLast != 0 {
+			if m.flags&wire.FlagLast != 0 {
 				return true, decodeRelayed(text, answer)
 			}
 		}

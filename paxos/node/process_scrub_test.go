@@ -20,6 +20,7 @@ import (
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/wal"
 )
 
@@ -279,7 +280,7 @@ func TestScrubKeepsUntrimmedVotes(t *testing.T) {
 	r := newRestored(t)
 	r.answerRecall()
 	r.receive("p", r.frame(proposer9, acceptor1, r.walPosition(0)))
-	r.receive("p", r.frame(proposer9, acceptor1, paxos.Message{Kind: paxos.KindAccept,
+	r.receive("p", r.frame(proposer9, acceptor1, paxos.Message{Kind: wire.KindAccept,
 		Ballot: leaderBallot, Total: uint32(len(soloValue)), Data: []byte(soloValue)}))
 	r.writeLogs()
 	r.node.disk.wakeWriter = r.logs.Wake

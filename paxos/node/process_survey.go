@@ -11,6 +11,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A client asks the servers for the figures that explain a measurement. PROTOCOL.md, "Surveys".
@@ -59,7 +60,7 @@ func (p *Process) Trace(nodes paxos.NodeSet, query []byte) map[paxos.NodeID]*con
 			}
 			texts[id] += m.text
 			s := &control.Survey{}
-			if m.flags&paxos.FlagLast != 0 && json.Unmarshal([]byte(texts[id]), s) == nil {
+			if m.flags&wire.FlagLast != 0 && json.Unmarshal([]byte(texts[id]), s) == nil {
 				all[id], missing = s, missing&^paxos.SetOf(id)
 			}
 		}

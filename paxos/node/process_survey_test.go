@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -38,7 +39,7 @@ func TestClientMayOnlyAskForASurvey(t *testing.T) {
 	n := newRig(t, rigFile(t), "p", nil).node
 	taken := 0
 	for flags := range 256 {
-		if n.takeAdmin(&paxos.Message{Kind: paxos.KindAdmin, From: client8, Flags: uint8(flags),
+		if n.takeAdmin(&paxos.Message{Kind: wire.KindAdmin, From: client8, Flags: uint8(flags),
 			Sequence: uint64(n.incarnation), Data: []byte("members 1 0")}) {
 			taken++
 		}

@@ -22,11 +22,11 @@ type adminMessage struct {
 	text            string
 }
 
-// adminAnswer is the flag of an answer. Its last part also has paxos.FlagLast.
-const adminAnswer = paxos.FlagValues
+// adminAnswer is the flag of an answer. Its last part also has wire.FlagLast.
+const adminAnswer = wire.FlagValues
 
 // adminSurvey is the flag of a request for a survey (process_survey.go).
-const adminSurvey = paxos.FlagClient
+const adminSurvey = wire.FlagClient
 
 // adminQueues connects the loop with the goroutines that handle Admin messages.
 type adminQueues struct {
@@ -83,7 +83,7 @@ func (n *Node) toAdmin(m adminMessage) {
 
 // sendAdmin sends a message from the loop.
 func (n *Node) sendAdmin(to paxos.NodeID, m adminMessage) {
-	n.net.Send(0, &paxos.Message{Kind: paxos.KindAdmin, To: to, Flags: m.flags,
+	n.net.Send(0, &paxos.Message{Kind: wire.KindAdmin, To: to, Flags: m.flags,
 		Token: m.token, Sequence: m.sequence, Data: []byte(m.text)})
 }
 
@@ -111,12 +111,12 @@ func (n *Node) remoteLeader() (leader paxos.NodeID) {
 
 // sendAnswer sends an answer in parts that fit any path.
 func (n *Node) sendAnswer(to paxos.NodeID, m adminMessage) {
-	size := wire.Capacity(paxos.KindAdmin, min(n.mtu, link.BaseMTU))
+	size := wire.Capacity(wire.KindAdmin, min(n.mtu, link.BaseMTU))
 	for at := 0; at < len(m.text); at += size {
 		part := adminMessage{flags: adminAnswer, token: m.token, sequence: uint64(at),
 			text: m.text[at:min(at+size, len(m.text))]}
 		if at+size >= len(m.text) {
-			part.flags |= paxos.FlagLast
+			part.flags |= wire.FlagLast
 		}
 		n.sendAdmin(to, part)
 	}

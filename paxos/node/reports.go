@@ -182,7 +182,7 @@ func (n *Node) sendReports(to paxos.NodeSet, stopped bool) {
 				continue
 			}
 			sent |= paxos.SetOf(process)
-			r.message = paxos.Message{Kind: paxos.KindAdmin, Flags: health.Flag, To: id,
+			r.message = paxos.Message{Kind: wire.KindAdmin, Flags: health.Flag, To: id,
 				Data: r.encoded[:]}
 			n.net.Send(index, &r.message)
 		}

@@ -11,6 +11,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/health"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/seal"
@@ -310,7 +311,7 @@ func TestReportsDoNotAllocate(t *testing.T) {
 	n, peer := o.first.node, paxos.NodeID(o.leader.id)
 	o.leader.node.sendReports(0, false)
 	m := paxos.Message{From: peer, FromIncarnation: o.leader.node.Incarnation(),
-		Kind: paxos.KindAdmin, Flags: health.Flag, Data: o.leader.node.reports.encoded[:]}
+		Kind: wire.KindAdmin, Flags: health.Flag, Data: o.leader.node.reports.encoded[:]}
 	if allocs := testing.AllocsPerRun(2, func() { // more would fill the open frames
 		n.tickReports()
 		n.takeAdmin(&m)

@@ -7,6 +7,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/config"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
@@ -146,7 +147,7 @@ func (n *Node) markVoter(r *acceptorRole) bool {
 		return true
 	}
 	for _, m := range r.inbox {
-		if m.Kind == paxos.KindHi && len(r.early) < cap(r.early) {
+		if m.Kind == wire.KindHi && len(r.early) < cap(r.early) {
 			m.Data = nil
 			r.early = append(r.early, m)
 		}

@@ -132,7 +132,7 @@ func (x *exchange) choose(low paxos.Instance, ids ...paxos.NodeID) {
 		Node: 1, Data: make([]byte, x.size)}
 	if x.next == 0 {
 		v = paxos.Value{Client: 9, Node: 1, Kind: paxos.ValueOpen,
-			Data: make([]byte, paxos.TokenSize)}
+			Data: make([]byte, wire.TokenSize)}
 	}
 	x.chooseValue(&v, low, ids...)
 }
@@ -140,18 +140,18 @@ func (x *exchange) choose(low paxos.Instance, ids ...paxos.NodeID) {
 func (x *exchange) chooseValue(v *paxos.Value, low paxos.Instance, ids ...paxos.NodeID) {
 	batch := make([]byte, paxos.ValueOverhead+len(v.Data))
 	paxos.PutValue(batch, 0, v)
-	b := paxos.MakeBallot(1, 4)
+	b := wire.MakeBallot(1, 4)
 	votes := make([]byte, 16)
 	binary.LittleEndian.PutUint64(votes, uint64(x.next))
 	votes[8] = 1
 	for _, id := range ids {
 		r := x.learners[id]
 		r.ports["e4"].In = append(r.ports["e4"].In, r.frame(4, id, paxos.Message{
-			Kind: paxos.KindAccept, Ballot: b, Instance: x.next, Low: low,
+			Kind: wire.KindAccept, Ballot: b, Instance: x.next, Low: low,
 			Total: uint32(len(batch)), Data: batch}))
 		for from := paxos.NodeID(1); from <= 2; from++ {
 			r.ports[fmt.Sprint("e", from)].In = append(r.ports[fmt.Sprint("e", from)].In,
-				r.frame(from, id, paxos.Message{Kind: paxos.KindAccepted, Ballot: b, Data: votes}))
+				r.frame(from, id, paxos.Message{Kind: wire.KindAccepted, Ballot: b, Data: votes}))
 		}
 	}
 	x.next++
@@ -212,10 +212,10 @@ func (x *exchange) arrive(f delayedFrame) {
 	for len(rest) > 0 && drop == paxos.DropNone {
 		var m paxos.Message
 		rest, drop = paxos.Decode(rest, &m)
-		if m.Kind == paxos.KindStatePart {
+		if m.Kind == wire.KindStatePart {
 			x.parts++
 		}
-		if m.Kind == paxos.KindStateAsk { // these tests are about snapshots
+		if m.Kind == wire.KindStateAsk { // these tests are about snapshots
 			m.Flags &^= wire.FlagLog
 		}
 		if x.change != nil {
@@ -264,8 +264,8 @@ func (x *exchange) follow(givers ...paxos.NodeID) {
 		if k%100 == 0 {
 			r := x.learners[7]
 			r.ports["e4"].In = append(r.ports["e4"].In, r.frame(4, 7, paxos.Message{
-				Kind: paxos.KindHeartbeat, Ballot: paxos.MakeBallot(1, 4), Low: x.next,
-			}, paxos.Message{Kind: paxos.KindOK}))
+				Kind: wire.KindHeartbeat, Ballot: wire.MakeBallot(1, 4), Low: x.next,
+			}, paxos.Message{Kind: wire.KindOK}))
 		}
 		x.pass(all...)
 	}
@@ -325,7 +325,7 @@ func TestStateFromFarAway(t *testing.T) {
 	x.late = 2 * int64(x.learners[7].spec.File.Timing.Retry)
 	x.takesState(5)
 	x.check(5)
-	if most := 3 * padding / 2 / paxos.StatePartSize(x.learners[5].node.mtu); x.parts > most {
+	if most := 3 * padding / 2 / wire.StatePartSize(x.learners[5].node.mtu); x.parts > most {
 		t.Errorf("%d parts came, want at most %d", x.parts, most)
 	}
 }
@@ -346,7 +346,7 @@ func TestTailOnASlowDisk(t *testing.T) {
 		}
 		if x.next%10 == 0 {
 			r.ports["e4"].In = append(r.ports["e4"].In,
-				r.frame(4, 7, paxos.Message{Kind: paxos.KindOK}))
+				r.frame(4, 7, paxos.Message{Kind: wire.KindOK}))
 		}
 		x.choose(300, 5, 7)
 		if x.pass(5, 7); !taker.Taking() && x.next > 400 {
@@ -411,10 +411,10 @@ func (x *exchange) forgetSnapshot() {
 	offer := uint64(0)
 	x.change = func(_ paxos.NodeID, m *paxos.Message) {
 		switch {
-		case m.Kind == paxos.KindStateAsk && m.Token != 0 && (offer == 0 || m.Token == offer):
+		case m.Kind == wire.KindStateAsk && m.Token != 0 && (offer == 0 || m.Token == offer):
 			offer = m.Token
 			m.Token++
-		case m.Kind == paxos.KindStatePart && m.Instance == 0 && m.Token == offer+1:
+		case m.Kind == wire.KindStatePart && m.Instance == 0 && m.Token == offer+1:
 			m.Token-- // the answer names what was asked for
 		}
 	}
@@ -468,7 +468,7 @@ func TestBadState(t *testing.T) {
 		frozen int
 	}{
 		{"a damaged checkpoint", 0, 0, 2},
-		{"a damaged tail", paxos.FlagTail, 0, 2},
+		{"a damaged tail", wire.FlagTail, 0, 2},
 		{"an application that cannot be restored", 1, 1, 2},
 	} {
 		t.Run(c.what, func(t *testing.T) {
@@ -476,7 +476,7 @@ func TestBadState(t *testing.T) {
 			x.diaries[7].fails = c.fails
 			damaged := false
 			x.change = func(_ paxos.NodeID, m *paxos.Message) {
-				if m.Kind == paxos.KindStatePart && m.Flags&paxos.FlagTail == c.flag && !damaged &&
+				if m.Kind == wire.KindStatePart && m.Flags&wire.FlagTail == c.flag && !damaged &&
 					len(m.Data) > 0 {
 					m.Data[len(m.Data)/2] ^= 1
 					damaged = true
@@ -495,7 +495,7 @@ func TestBadState(t *testing.T) {
 func TestPartOfAnotherOffer(t *testing.T) {
 	x := newExchange(t, cluster.StorageMemory)
 	x.change = func(_ paxos.NodeID, m *paxos.Message) {
-		if m.Kind == paxos.KindStatePart && x.parts%7 == 0 {
+		if m.Kind == wire.KindStatePart && x.parts%7 == 0 {
 			m.Token++
 			m.Data = make([]byte, len(m.Data))
 		}
@@ -541,11 +541,11 @@ func TestBehindAgain(t *testing.T) {
 	r := x.learners[7]
 	for x.roleOf(7).transfer.Taking() {
 		r.ports["e4"].In = append(r.ports["e4"].In,
-			r.frame(4, 7, paxos.Message{Kind: paxos.KindOK}))
+			r.frame(4, 7, paxos.Message{Kind: wire.KindOK}))
 		x.pass(5, 7)
 	}
 	x.change = func(_ paxos.NodeID, m *paxos.Message) {
-		if m.Kind == paxos.KindStateAsk && m.Sequence == 0 {
+		if m.Kind == wire.KindStateAsk && m.Sequence == 0 {
 			t.Error("it asks for everything again")
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/wal"
 )
 
@@ -34,15 +35,15 @@ func TestRightToVote(t *testing.T) {
 			r := newRig(t, f, "a", func(s *Spec) { s.StateDir = c.dir })
 			defer r.Close()
 			if c.asked {
-				r.receive("m", r.frame(proposer4, acceptor1, paxos.Message{Kind: paxos.KindPrepare,
-					Ballot: paxos.MakeBallot(1, proposer4)}))
+				r.receive("m", r.frame(proposer4, acceptor1, paxos.Message{Kind: wire.KindPrepare,
+					Ballot: wire.MakeBallot(1, proposer4)}))
 			}
 			s, err := r.statusHere()
 			if err != nil {
 				t.Fatal(err)
 			}
 			votes, told := c.says == "", strings.Join(s.Trouble, "\n")
-			if promised := r.kinds("m")[paxos.KindPromise] > 0; promised != (votes && c.asked) ||
+			if promised := r.kinds("m")[wire.KindPromise] > 0; promised != (votes && c.asked) ||
 				s.Acceptors[0].Votes != votes {
 				t.Errorf("promised: %v, votes: %v", promised, s.Acceptors[0].Votes)
 			}
@@ -122,7 +123,7 @@ func TestRoundsAfterAFullDisk(t *testing.T) {
 	step(10e9)
 	step(grace)
 	r.node.net.Flush()
-	if r.kinds("a")[paxos.KindProbe] == 0 {
+	if r.kinds("a")[wire.KindProbe] == 0 {
 		t.Error("with rounds it does not try to lead")
 	}
 }
@@ -133,10 +134,10 @@ func TestAcceptorWaitsForItsMarker(t *testing.T) {
 	var out []*wal.Work
 	r.node.disk.startWrite = func(w *wal.Work) { out = append(out, w) }
 	prepare := func() int {
-		r.receive("m", r.frame(proposer4, acceptor1, paxos.Message{Kind: paxos.KindPrepare,
-			Ballot: paxos.MakeBallot(1, proposer4)}))
+		r.receive("m", r.frame(proposer4, acceptor1, paxos.Message{Kind: wire.KindPrepare,
+			Ballot: wire.MakeBallot(1, proposer4)}))
 		r.cycle()
-		return r.kinds("m")[paxos.KindPromise]
+		return r.kinds("m")[wire.KindPromise]
 	}
 	if promises := prepare() + prepare(); promises != 0 || len(out) != 1 {
 		t.Fatalf("it promises before its marker is there; %d state writes", len(out))

@@ -10,6 +10,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // The loop's part of Process.Status and Process.Usage. It runs between two cycles, and may
@@ -116,7 +117,7 @@ func proposerStatus(id paxos.NodeID, r *paxos.Proposer, now paxos.Time,
 			SinceNs: c.Since, Cause: c.Cause.String(), Why: c.Why(),
 		})
 	}
-	for cause := range paxos.AllCauses {
+	for cause := range outbox.AllCauses {
 		if n := r.ChangesBy(cause); n > 0 {
 			if s.Causes == nil {
 				s.Causes = map[string]uint64{}

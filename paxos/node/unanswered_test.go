@@ -9,6 +9,7 @@ import (
 	"wirepaxos/internal/experiment"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A client that differs from the servers in --experiment says so once, and guesses nothing else.
@@ -78,8 +79,8 @@ func TestOnlyLearnerSaysThatItsStateIsLost(t *testing.T) {
 		r := newRig(t, f, "l", nil)
 		var logged []string
 		r.node.hooks.notice = func(n Notice) { logged = append(logged, n.Event.String()) }
-		r.receive("p", r.frame(proposer9, learner7, paxos.Message{Kind: paxos.KindHeartbeat,
-			Ballot: paxos.MakeBallot(1, proposer9), Low: 5, High: 5, Sent: 1}))
+		r.receive("p", r.frame(proposer9, learner7, paxos.Message{Kind: wire.KindHeartbeat,
+			Ballot: wire.MakeBallot(1, proposer9), Low: 5, High: 5, Sent: 1}))
 		for range 1000 {
 			r.now += 1e6
 			r.cycle()

@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // voter is acceptor 1 alone on a loop that spins. Learner 7 is registered, and proposer 9 sends
@@ -23,7 +24,7 @@ func newVoterOn(t *testing.T, batch cluster.Batch, idle cluster.Idle) *voter {
 	f := rigFile(t)
 	f.Batch = batch
 	v := &voter{rig: newRig(t, f, "a", func(s *Spec) { s.Idle = idle })}
-	v.receive("l", v.frame(learner7, acceptor1, paxos.Message{Kind: paxos.KindHi, LeaseMs: 1000}))
+	v.receive("l", v.frame(learner7, acceptor1, paxos.Message{Kind: wire.KindHi, LeaseMs: 1000}))
 	v.forget()
 	return v
 }
@@ -33,7 +34,7 @@ func (v *voter) accept(instances int) {
 	v.t.Helper()
 	m := make([]paxos.Message, instances)
 	for i := range m {
-		m[i] = paxos.Message{Kind: paxos.KindAccept, Ballot: paxos.MakeBallot(1, proposer9),
+		m[i] = paxos.Message{Kind: wire.KindAccept, Ballot: wire.MakeBallot(1, proposer9),
 			Instance: v.next}
 		v.next++
 	}
@@ -69,7 +70,7 @@ func TestVotesForProposersWait(t *testing.T) {
 	v.expect("another", 1, 0)
 	v.now += spinVoteDelay
 	v.cycle()
-	if got := v.kinds("p")[paxos.KindAccepted]; got != 1 {
+	if got := v.kinds("p")[wire.KindAccepted]; got != 1 {
 		t.Errorf("two consecutive votes take %d messages, want 1", got)
 	}
 	v.expect("after their time", 0, 1)
@@ -96,9 +97,9 @@ func TestVotesLeaveWithOtherMessages(t *testing.T) {
 	v := newVoter(t, cluster.BatchInstance)
 	v.accept(1)
 	v.expect("a vote", 1, 0)
-	v.receive("p", v.frame(proposer9, acceptor1, paxos.Message{Kind: paxos.KindHeartbeat,
-		Ballot: paxos.MakeBallot(1, proposer9)}))
-	if kinds := v.kinds("p"); kinds[paxos.KindAccepted] != 1 || kinds[paxos.KindHeard] != 1 {
+	v.receive("p", v.frame(proposer9, acceptor1, paxos.Message{Kind: wire.KindHeartbeat,
+		Ballot: wire.MakeBallot(1, proposer9)}))
+	if kinds := v.kinds("p"); kinds[wire.KindAccepted] != 1 || kinds[wire.KindHeard] != 1 {
 		t.Errorf("the proposer was sent %v, want its vote and an answer to the heartbeat", kinds)
 	}
 	v.expect("with the answer to a heartbeat", 0, 1)
@@ -130,10 +131,10 @@ func TestNowLeavesBeforeAfter(t *testing.T) {
 		r := newRig(t, f, "m", nil)
 		s := r.roleOf(acceptor3, cluster.Acceptor)
 		s.out.Reset()
-		ballot := paxos.MakeBallot(1, proposer9)
-		s.out.After = append(s.out.After, paxos.Message{Kind: paxos.KindHeard, To: proposer9,
+		ballot := wire.MakeBallot(1, proposer9)
+		s.out.After = append(s.out.After, paxos.Message{Kind: wire.KindHeard, To: proposer9,
 			Ballot: ballot})
-		s.out.Now = append(s.out.Now, paxos.Message{Kind: paxos.KindRefused, To: proposer9,
+		s.out.Now = append(s.out.Now, paxos.Message{Kind: wire.KindRefused, To: proposer9,
 			Ballot: ballot})
 		r.node.sendOutbox(s)
 		r.node.net.Flush()
@@ -146,7 +147,7 @@ func TestNowLeavesBeforeAfter(t *testing.T) {
 				kinds = append(kinds, m.Kind)
 			}
 		}
-		if !slices.Equal(kinds, []paxos.Kind{paxos.KindRefused, paxos.KindHeard}) {
+		if !slices.Equal(kinds, []paxos.Kind{wire.KindRefused, wire.KindHeard}) {
 			t.Errorf("batch %s: %v left, want what may leave at once first", batch, kinds)
 		}
 	}

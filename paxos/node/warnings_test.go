@@ -5,15 +5,16 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Frames and requests that do not belong here are counted, and Status says what they mean.
 func TestStrangersAreTold(t *testing.T) {
 	handover := func(b paxos.Ballot) paxos.Message {
-		return paxos.Message{Kind: paxos.KindHandover, Ballot: b}
+		return paxos.Message{Kind: wire.KindHandover, Ballot: b}
 	}
 	r := newRig(t, rigFile(t), "m", nil)
-	b := paxos.MakeBallot(7, proposer9)
+	b := wire.MakeBallot(7, proposer9)
 	// of a node that is not in the file
 	r.receive("p", r.frame(60, proposer4, handover(b)))
 	// of an acceptor
@@ -21,10 +22,10 @@ func TestStrangersAreTold(t *testing.T) {
 	// of a proposer that does not lead
 	r.receive("p", r.frame(proposer9, proposer4, handover(b)))
 	// that proposer leads now
-	r.receive("p", r.frame(proposer9, proposer4, paxos.Message{Kind: paxos.KindHeartbeat, Ballot: b,
+	r.receive("p", r.frame(proposer9, proposer4, paxos.Message{Kind: wire.KindHeartbeat, Ballot: b,
 		Sent: 1}))
 	// with an old ballot
-	r.receive("p", r.frame(proposer9, proposer4, handover(paxos.MakeBallot(6, proposer9))))
+	r.receive("p", r.frame(proposer9, proposer4, handover(wire.MakeBallot(6, proposer9))))
 	s, err := r.statusHere()
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +46,7 @@ func TestStrangersAreTold(t *testing.T) {
 		p.Causes["heard"] != 1 {
 		t.Errorf("%+v", p)
 	}
-	if got := r.kinds("a")[paxos.KindPrepare]; got != 0 {
+	if got := r.kinds("a")[wire.KindPrepare]; got != 0 {
 		t.Errorf("it took over: %d prepares", got)
 	}
 }

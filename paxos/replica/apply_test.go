@@ -127,8 +127,8 @@ func TestHalt(t *testing.T) {
 func TestPlainClientsAreIgnored(t *testing.T) {
 	c, m := core{checksClients: true}, &journal{}
 	c.init(cluster.New(), m)
-	replica := wire.ForCommands(paxos.MakeClientID(1, 7))
-	plain := paxos.MakeClientID(1, uint64(replica)<<6) // draws the same number
+	replica := wire.ForCommands(wire.MakeClientID(1, 7))
+	plain := wire.MakeClientID(1, uint64(replica)<<6) // draws the same number
 	deliver := func(from paxos.ClientID, level uint32, data ...byte) {
 		c.deliver(0, &paxos.Delivery{Client: from, Level: paxos.Level{Library: level}, Data: data})
 	}

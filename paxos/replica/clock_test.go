@@ -8,10 +8,11 @@ import (
 
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 func TestClockBoundFollowsOwnValues(t *testing.T) {
-	const ms = paxos.Tick
+	const ms = wire.Tick
 	var b clockBound
 	b.init()
 	expect := func(when string, now, wantBound, wantExcess paxos.Time) {

@@ -8,12 +8,13 @@ import (
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A value gets its timestamp at some time after it was sent, and may be delivered much later. So
 // only the time of sending gives a bound, and only a replica's own values have one.
 func TestClockBoundCountsFromSending(t *testing.T) {
-	const ms = paxos.Tick
+	const ms = wire.Tick
 	const ours, theirs = 7, 8
 	var c core
 	c.init(cluster.New(), &journal{})

@@ -127,7 +127,7 @@ func (a *applier) askDeadline() {
 	if deadline, ok := a.deadlines.timed.Deadline(); ok {
 		a.deadlines.deadline = deadline
 		at = min(max(int64(deadline), 0), never/2) // so that no sum overflows
-		at = (at+2*paxos.Tick-1)/paxos.Tick*paxos.Tick - a.skipped
+		at = (at+2*wire.Tick-1)/wire.Tick*wire.Tick - a.skipped
 	}
 	before := a.deadlines.expireAt.Load()
 	if at == before {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"wirepaxos/internal/tier"
-	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -117,7 +117,7 @@ func TestCallersKeyCannotJoin(t *testing.T) {
 		joined <- err == nil
 	}()
 	until(t, "the member drops the requests", func() bool {
-		return len(joined) > 0 || statusOf(t, member).Border.Dropped[paxos.DropSeal] >= 3
+		return len(joined) > 0 || statusOf(t, member).Border.Dropped[wire.DropSeal] >= 3
 	})
 	cancel()
 	if <-joined || member.Quorum() > 1 {

@@ -14,6 +14,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/seal"
 )
@@ -155,7 +156,7 @@ func (l *localCluster) add(d paxos.Time) bool {
 	if d > never/4-total {
 		return false
 	}
-	l.skips = append(l.skips, skip{l.next, total + (d+paxos.Tick-1)/paxos.Tick*paxos.Tick})
+	l.skips = append(l.skips, skip{l.next, total + (d+wire.Tick-1)/wire.Tick*wire.Tick})
 	return true
 }
 
@@ -168,7 +169,7 @@ func (r *Replica) AdvanceClock(ctx context.Context, d time.Duration) error {
 		return errors.New("replica: AdvanceClock needs a cluster of Local")
 	case r.applier.isCaller():
 		return &Error{Outcome: ErrNotApplied, Cause: errNested}
-	case d < 0 || !l.add(min(int64(d), never/2)+paxos.Tick):
+	case d < 0 || !l.add(min(int64(d), never/2)+wire.Tick):
 		return fmt.Errorf("replica: the clock cannot advance by %v: it goes only forward, by 70 "+
 			"years in all", d)
 	}

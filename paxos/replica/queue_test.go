@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // feed steps a queue and its client by hand.
@@ -55,11 +56,11 @@ func (f *feed) open(generation uint32) client.SessionID {
 	f.t.Helper()
 	for _, m := range f.out.Now {
 		var v paxos.Value
-		if m.Kind != paxos.KindSubmit {
+		if m.Kind != wire.KindSubmit {
 			continue
 		}
 		if _, ok := paxos.NextValue(m.Data, &v); ok && v.Kind == paxos.ValueOpen {
-			f.step(paxos.Message{Kind: paxos.KindSession, From: 2, Client: v.Client, Sequence: 1,
+			f.step(paxos.Message{Kind: wire.KindSession, From: 2, Client: v.Client, Sequence: 1,
 				Token: binary.LittleEndian.Uint64(v.Data), Generation: generation,
 				Status: paxos.StatusOpened})
 			return client.SessionID{Client: v.Client, Generation: generation}
@@ -74,7 +75,7 @@ func reply(id client.SessionID, first uint64, n uint32, status paxos.Status) pax
 	b := binary.LittleEndian.AppendUint64(nil, uint64(id.Client))
 	b = binary.LittleEndian.AppendUint64(b, first)
 	b = binary.LittleEndian.AppendUint32(b, n|uint32(status)<<16)
-	return paxos.Message{Kind: paxos.KindReply, From: 2,
+	return paxos.Message{Kind: wire.KindReply, From: 2,
 		Data: binary.LittleEndian.AppendUint32(b, id.Generation)}
 }
 
@@ -125,7 +126,7 @@ func TestStateHasSomeCommands(t *testing.T) {
 	instance := paxos.Instance(0)
 	deliver := func() { // what the client has just sent
 		for _, m := range f.out.Now {
-			if m.Kind == paxos.KindSubmit {
+			if m.Kind == wire.KindSubmit {
 				reads.l.Redeliver(&paxos.Record{Instance: instance, Data: m.Data}, reads.out)
 				instance++
 			}

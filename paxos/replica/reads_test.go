@@ -8,6 +8,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // feedReads steps the reads of a replica and its learner by hand.
@@ -42,7 +43,7 @@ func (f *feedReads) step(in ...paxos.Message) (due paxos.Time) {
 	f.l.Step(f.now, in, f.out)
 	due = f.Read(f.now, f.l, f.out)
 	for _, m := range f.out.Now {
-		if m.Kind == paxos.KindRead {
+		if m.Kind == wire.KindRead {
 			f.token = m.Token
 		}
 	}
@@ -52,7 +53,7 @@ func (f *feedReads) step(in ...paxos.Message) (due paxos.Time) {
 
 // answer is that of the only acceptor.
 func (f *feedReads) answer(high paxos.Instance) paxos.Message {
-	return paxos.Message{Kind: paxos.KindReadMark, From: 1, FromSeat: 1, FromIncarnation: 1,
+	return paxos.Message{Kind: wire.KindReadMark, From: 1, FromSeat: 1, FromIncarnation: 1,
 		High: high, Token: f.token}
 }
 
@@ -151,7 +152,7 @@ func TestCongestedReplicaBlamesItsLink(t *testing.T) {
 	var toLeader link.State
 	f := newFeedReads()
 	f.links[1] = &toLeader
-	f.step(paxos.Message{Kind: paxos.KindHeartbeat, From: 1, Ballot: paxos.MakeBallot(1, 1)})
+	f.step(paxos.Message{Kind: wire.KindHeartbeat, From: 1, Ballot: wire.MakeBallot(1, 1)})
 	if text := f.explain(trouble); text != trouble {
 		t.Errorf("over a clear link it says %q", text)
 	}

@@ -20,7 +20,7 @@ const tagSize = 16
 // encrypt writes the encrypted messages and the tag of the frame that begins buf. It needs the
 // scratch only if buf has no space for a tag after the frame.
 func (s *scratch) encrypt(c cipher.AEAD, buf, plaintext []byte) {
-	tag, number, covered := paxos.SealParts(buf)
+	tag, number, covered := wire.SealParts(buf)
 	messages := buf[paxos.FrameHeaderSize:]
 	to := messages
 	if len(messages) < len(plaintext)+len(tag) {
@@ -40,14 +40,14 @@ func (s *scratch) open(r *keyring, to, frame []byte) bool {
 	if wire.IsShared(frame) {
 		return s.openShared(r, to, frame)
 	}
-	_, number, _ := paxos.SealParts(frame)
+	_, number, _ := wire.SealParts(frame)
 	return r.open(number, func(c cipher.AEAD) bool { return s.openWhole(c, to, frame) })
 }
 
 // openWhole is open with one cipher, for a frame without a shared part.
 func (s *scratch) openWhole(c cipher.AEAD, to, frame []byte) bool {
-	tag, number, covered := paxos.SealParts(frame)
-	if !paxos.IsEncrypted(frame) {
+	tag, number, covered := wire.SealParts(frame)
+	if !wire.IsEncrypted(frame) {
 		_, err := c.Open(nil, number, tag, covered)
 		return err == nil
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 var encrypting = Key{secret: secret.secret, encrypt: true}
@@ -24,7 +25,7 @@ func TestEncryptedFramesCannotBeAltered(t *testing.T) {
 			}
 		}
 		expect(t, "padded", take(to, append(bytes.Clone(good), 0, 0)), paxos.DropNone)
-		expect(t, "again", take(to, good), paxos.DropReplay)
+		expect(t, "again", take(to, good), wire.DropReplay)
 	}
 }
 
@@ -51,7 +52,7 @@ func TestDecryptionIntoAnotherBuffer(t *testing.T) {
 	for spare := range 20 {
 		memory := append(bytes.Clone(sent), make([]byte, 20)...)
 		frame, messages := memory[:len(sent):len(sent)+spare], make([]byte, len(want))
-		h, _, _ := paxos.ParseSealed(frame, 5, 1)
+		h, _, _ := wire.ParseSealed(frame, 5, 1)
 		to := newGuard(start(1), NewKey(), NewKey(), secret)
 		expect(t, "the third key", to.OpenInto(messages, frame, &h), paxos.DropNone)
 		beyond := memory[len(sent)+spare:]
@@ -60,7 +61,7 @@ func TestDecryptionIntoAnotherBuffer(t *testing.T) {
 			t.Errorf("%d spare bytes: messages %x, memory %x", spare, messages, memory)
 		}
 		frame[len(frame)-1]++
-		expect(t, "altered", to.OpenInto(messages, frame, &h), paxos.DropSeal)
+		expect(t, "altered", to.OpenInto(messages, frame, &h), wire.DropSeal)
 	}
 }
 
@@ -71,10 +72,10 @@ func TestWhatTurnsEncryptionOn(t *testing.T) {
 		setting bool
 		kind    uint8
 	}{
-		{line, false, paxos.FrameSealed},
-		{line, true, paxos.FrameEncrypted},
-		{line + "take plain\nencrypt\n", false, paxos.FrameEncrypted},
-		{"send plain\n", true, paxos.FrameMessages},
+		{line, false, wire.FrameSealed},
+		{line, true, wire.FrameEncrypted},
+		{line + "take plain\nencrypt\n", false, wire.FrameEncrypted},
+		{"send plain\n", true, wire.FrameMessages},
 	} {
 		keys, err := Parse(c.text)
 		if err != nil || keys.String() != c.text {
@@ -82,7 +83,7 @@ func TestWhatTurnsEncryptionOn(t *testing.T) {
 		}
 		g := New(Config{Keys: keys, Encrypt: c.setting})
 		kind := send(g, 1, 1<<2, 2, 1)[3]
-		if kind != c.kind || g.Encrypts() != (kind == paxos.FrameEncrypted) {
+		if kind != c.kind || g.Encrypts() != (kind == wire.FrameEncrypted) {
 			t.Errorf("%+v: kind %d, encrypts: %v", c, kind, g.Encrypts())
 		}
 	}
@@ -105,7 +106,7 @@ func TestEncryptedFrameOfProtocolPage(t *testing.T) {
 	var w paxos.FrameWriter
 	w.Start(buf, paxos.FrameHeader{Cluster: g.cfg.Cluster, Group: 1, Incarnation: start(1),
 		Sender: 1, Destination: 2, Stream: 2, Number: 3})
-	w.Append(&paxos.Message{Kind: paxos.KindDelete})
+	w.Append(&paxos.Message{Kind: wire.KindDelete})
 	frame := buf[:g.Finish(&w, buf, 1, 1<<2)]
 	want := fmt.Sprintf("the tag %x and the ciphertext %x", frame[4:20], frame[64:])
 	if !strings.Contains(strings.ReplaceAll(string(page), "\n", " "), want) {
@@ -117,7 +118,7 @@ func TestEncryptedFrameOfProtocolPage(t *testing.T) {
 func roundTrip(t testing.TB, k Key, size int) func() {
 	from, to := newGuard(start(1), k), newGuard(start(1), k)
 	h := paxos.FrameHeader{Cluster: 5, Group: 1, Incarnation: start(1), Sender: 1, Destination: 2}
-	m := paxos.Message{Kind: paxos.KindSubmit, Data: make([]byte, size-8)}
+	m := paxos.Message{Kind: wire.KindSubmit, Data: make([]byte, size-8)}
 	buf := make([]byte, paxos.FrameHeaderSize+size)
 	var w paxos.FrameWriter
 	return func() {

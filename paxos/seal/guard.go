@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Config configures a Guard.
@@ -118,7 +119,7 @@ func (g *Guard) Finish(w *paxos.FrameWriter, buf []byte, from paxos.NodeID, to p
 		return g.encrypt(w, buf, buf[paxos.FrameHeaderSize:w.Len()], from, to)
 	}
 	n := w.FinishSealed()
-	tag, number, covered := paxos.SealParts(buf)
+	tag, number, covered := wire.SealParts(buf)
 	g.sealer(from, to, number).Seal(tag[:0], number, nil, covered)
 	return n
 }
@@ -129,7 +130,7 @@ func (g *Guard) encrypt(w *paxos.FrameWriter, buf, plaintext []byte, from paxos.
 	to paxos.NodeSet) int {
 	n := w.FinishSealed()
 	w.MarkEncrypted()
-	_, number, _ := paxos.SealParts(buf)
+	_, number, _ := wire.SealParts(buf)
 	g.scratch.encrypt(g.sealer(from, to, number), buf, plaintext)
 	return n
 }
@@ -144,26 +145,26 @@ func (g *Guard) Open(frame []byte, h *paxos.FrameHeader) paxos.Drop {
 // unless that is nil. It saves a copy if frame has spare capacity, which it then overwrites.
 func (g *Guard) OpenInto(to, frame []byte, h *paxos.FrameHeader) paxos.Drop {
 	p := &g.peers[h.Sender]
-	if !paxos.IsSealed(frame) {
+	if !wire.IsSealed(frame) {
 		if !g.acceptsPlain {
 			p.counts.Plain++
-			return paxos.DropPlain
+			return wire.DropPlain
 		}
 		p.by = 1 + slices.Index(g.cfg.Keys, Plain)
 		return paxos.DropNone
 	}
 	if g.NeedsChallenge(h) {
 		p.counts.Earlier++
-		return paxos.DropReplay
+		return wire.DropReplay
 	}
 	by := g.verify(p, to, frame, h)
 	if by < 0 {
 		p.counts.Forged++
-		return paxos.DropSeal
+		return wire.DropSeal
 	}
 	if !p.window(h.Stream).take(h.Number) {
 		p.counts.Replayed++
-		return paxos.DropReplay
+		return wire.DropReplay
 	}
 	p.by, p.counts.Earlier = 1+by, 0
 	return paxos.DropNone

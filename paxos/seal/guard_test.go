@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Nodes 1 to 4 are servers, 6 and 7 are nothing but clients.
@@ -30,14 +31,14 @@ func send(g *Guard, from paxos.NodeID, to paxos.NodeSet, stream uint32, number u
 	buf := make([]byte, 128)
 	var w paxos.FrameWriter
 	w.Start(buf, h)
-	w.Append(&paxos.Message{Kind: paxos.KindTrimmed, Low: 9})
+	w.Append(&paxos.Message{Kind: wire.KindTrimmed, Low: 9})
 	return buf[:g.Finish(&w, buf, from, to)]
 }
 
 func take(g *Guard, frame []byte) paxos.Drop {
 	h, _, drop := paxos.ParseFrame(frame, 5, 1)
-	if drop == paxos.DropFrameKind {
-		h, _, drop = paxos.ParseSealed(frame, 5, 1)
+	if drop == wire.DropFrameKind {
+		h, _, drop = wire.ParseSealed(frame, 5, 1)
 	}
 	if drop == paxos.DropNone {
 		drop = g.Open(frame, &h)
@@ -63,7 +64,7 @@ func TestAlteredFrames(t *testing.T) {
 			t.Errorf("taken with another byte %d", i)
 		}
 		if i >= 40 && i < 48 {
-			expect(t, "another number", take(to, bad), paxos.DropSeal)
+			expect(t, "another number", take(to, bad), wire.DropSeal)
 		}
 	}
 	expect(t, "unchanged", take(to, append(good, 0, 0, 0)), paxos.DropNone)
@@ -79,7 +80,7 @@ func TestReplay(t *testing.T) {
 		for _, stream := range []uint32{0, 2} {
 			frame := send(from, 1, 1<<2, stream, n)
 			expect(t, "first", take(to, frame), paxos.DropNone)
-			expect(t, "again", take(to, frame), paxos.DropReplay)
+			expect(t, "again", take(to, frame), wire.DropReplay)
 		}
 	}
 }
@@ -90,11 +91,11 @@ func TestEarlierStart(t *testing.T) {
 	to := newGuard(start(1), secret)
 	expect(t, "first start", take(to, send(first, 1, 1<<2, 2, 7)), paxos.DropNone)
 	expect(t, "second start", take(to, send(second, 1, 1<<2, 2, 7)), paxos.DropNone)
-	expect(t, "first start again", take(to, send(first, 1, 1<<2, 2, 8)), paxos.DropReplay)
+	expect(t, "first start again", take(to, send(first, 1, 1<<2, 2, 8)), wire.DropReplay)
 	expect(t, "another node", take(to, send(first, 3, 1<<2, 2, 7)), paxos.DropNone)
 	to.SetKeys(Keys{secret})
-	expect(t, "first start after a change", take(to, send(first, 1, 1<<2, 2, 9)), paxos.DropReplay)
-	expect(t, "a copy after a change", take(to, send(second, 1, 1<<2, 2, 7)), paxos.DropReplay)
+	expect(t, "first start after a change", take(to, send(first, 1, 1<<2, 2, 9)), wire.DropReplay)
+	expect(t, "a copy after a change", take(to, send(second, 1, 1<<2, 2, 7)), wire.DropReplay)
 	expect(t, "second start after a change", take(to, send(second, 1, 1<<2, 2, 8)), paxos.DropNone)
 }
 
@@ -122,7 +123,7 @@ func TestClientKey(t *testing.T) {
 			g.sealing[forged.from][owner] = new(g.keyringOf(0, 6,
 				sender{5, 1, forged.from, start(3)}))
 		}
-		expect(t, forged.what, take(server, send(g, forged.from, forged.to, 2, 9)), paxos.DropSeal)
+		expect(t, forged.what, take(server, send(g, forged.from, forged.to, 2, 9)), wire.DropSeal)
 	}
 }
 
@@ -153,7 +154,7 @@ func TestChangeOfKeys(t *testing.T) {
 		}
 	}
 	b.SetKeys(Keys{secret})
-	expect(t, "plain", take(b, send(a, 1, 1<<2, 2, 99)), paxos.DropPlain)
+	expect(t, "plain", take(b, send(a, 1, 1<<2, 2, 99)), wire.DropPlain)
 	if h := b.Heard(1); h.Plain != 1 || h.Key != "" {
 		t.Errorf("%+v", h)
 	}
@@ -162,7 +163,7 @@ func TestChangeOfKeys(t *testing.T) {
 func TestNoAllocations(t *testing.T) {
 	from, to := newGuard(start(1), secret, Plain), newGuard(start(1), secret, Plain)
 	h := paxos.FrameHeader{Cluster: 5, Group: 1, Incarnation: start(1), Sender: 1, Destination: 2}
-	m := paxos.Message{Kind: paxos.KindTrimmed}
+	m := paxos.Message{Kind: wire.KindTrimmed}
 	buf := make([]byte, 1400)
 	var w paxos.FrameWriter
 	if n := testing.AllocsPerRun(1000, func() {
@@ -170,8 +171,8 @@ func TestNoAllocations(t *testing.T) {
 		w.Start(buf, h)
 		w.Append(&m)
 		frame := buf[:from.Finish(&w, buf, 1, 1<<2)]
-		got, _, _ := paxos.ParseSealed(frame, 5, 1)
-		if to.Open(frame, &got) != paxos.DropNone || to.Open(frame, &got) != paxos.DropReplay {
+		got, _, _ := wire.ParseSealed(frame, 5, 1)
+		if to.Open(frame, &got) != paxos.DropNone || to.Open(frame, &got) != wire.DropReplay {
 			t.Fatal("not taken once")
 		}
 	}); n != 0 {
@@ -185,10 +186,10 @@ func TestForgedStartsAreCheap(t *testing.T) {
 	to := newGuard(start(1), secret, Key{secret: [32]byte{7}})
 	for _, from := range []paxos.NodeID{1, 6} {
 		frame := send(newGuard(start(1), Key{secret: [32]byte{8}}), from, 1<<2, 2, 1)
-		h, _, _ := paxos.ParseSealed(frame, 5, 1)
+		h, _, _ := wire.ParseSealed(frame, 5, 1)
 		if n := testing.AllocsPerRun(100, func() {
 			h.Incarnation++
-			expect(t, "a forged start", to.Open(frame, &h), paxos.DropSeal)
+			expect(t, "a forged start", to.Open(frame, &h), wire.DropSeal)
 		}); n > 4 {
 			t.Errorf("%v allocations for a forged frame of node %d", n, from)
 		}
@@ -209,8 +210,8 @@ func TestFrameOfProtocolPage(t *testing.T) {
 		buf := make([]byte, 128)
 		var w paxos.FrameWriter
 		w.Start(buf, h)
-		w.Append(&paxos.Message{Kind: paxos.KindDelete})
-		tag, _, _ := paxos.SealParts(buf[:g.Finish(&w, buf, from, 1<<2)])
+		w.Append(&paxos.Message{Kind: wire.KindDelete})
+		tag, _, _ := wire.SealParts(buf[:g.Finish(&w, buf, from, 1<<2)])
 		if !strings.Contains(string(page), hex.EncodeToString(tag)) {
 			t.Errorf("the seal of node %d's frame is %x, and not on the page", from, tag)
 		}
@@ -223,7 +224,7 @@ func BenchmarkFrame(b *testing.B) {
 		from, to := newGuard(start(1), secret), newGuard(start(1), secret)
 		h := paxos.FrameHeader{Cluster: 5, Group: 1, Incarnation: start(1), Sender: 1,
 			Destination: 2}
-		m := paxos.Message{Kind: paxos.KindSubmit, Data: make([]byte, n-paxos.FrameHeaderSize-8)}
+		m := paxos.Message{Kind: wire.KindSubmit, Data: make([]byte, n-paxos.FrameHeaderSize-8)}
 		buf := make([]byte, n)
 		var w paxos.FrameWriter
 		seal := func() {
@@ -249,7 +250,7 @@ func BenchmarkFrame(b *testing.B) {
 			forged := h
 			for b.Loop() {
 				forged.Incarnation++
-				if to.Open(buf, &forged) != paxos.DropSeal {
+				if to.Open(buf, &forged) != wire.DropSeal {
 					b.Fatal("taken")
 				}
 			}
@@ -266,14 +267,14 @@ func TestAdmit(t *testing.T) {
 	expect(t, "the first", unicast(low, 7), paxos.DropNone)
 	expect(t, "its multicast", multicast(low, 300), paxos.DropNone)
 	expect(t, "a higher one", unicast(high, 1), paxos.DropNone)
-	expect(t, "the first again", unicast(low, 70), paxos.DropReplay)
+	expect(t, "the first again", unicast(low, 70), wire.DropReplay)
 	to.Admit(&paxos.FrameHeader{Sender: 1, Incarnation: start(1), Stream: 2, Number: 70})
 	for _, n := range []uint64{0, 7, 63, 64, 70} {
-		expect(t, fmt.Sprint("frame ", n), unicast(low, n), paxos.DropReplay)
+		expect(t, fmt.Sprint("frame ", n), unicast(low, n), wire.DropReplay)
 	}
 	expect(t, "the next", unicast(low, 71), paxos.DropNone)
-	expect(t, "the old multicast", multicast(low, 300), paxos.DropReplay)
+	expect(t, "the old multicast", multicast(low, 300), wire.DropReplay)
 	expect(t, "the next multicast", multicast(low, 301), paxos.DropNone)
-	expect(t, "the higher one again", unicast(high, 1), paxos.DropReplay)
-	expect(t, "one in between", unicast(newGuard(start(5), secret), 1), paxos.DropReplay)
+	expect(t, "the higher one again", unicast(high, 1), wire.DropReplay)
+	expect(t, "one in between", unicast(newGuard(start(5), secret), 1), wire.DropReplay)
 }

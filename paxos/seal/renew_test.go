@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // documentedCipher derives a key as PROTOCOL.md says, from a frame's header alone.
@@ -34,7 +35,7 @@ func TestWhichKeyAFrameHas(t *testing.T) {
 		for _, number := range []uint64{0, 1<<17 - 1, 1 << 17, 1<<23 - 1, 1 << 23, 1 << 45} {
 			for _, stream := range []uint32{0, 2} {
 				frame := send(g, 1, 1<<2, stream, number)
-				tag, nonce, covered := paxos.SealParts(frame)
+				tag, nonce, covered := wire.SealParts(frame)
 				c := documentedCipher(t, frame, renews && number >= 1<<17)
 				if _, err := c.Open(nil, nonce, tag, covered); err != nil {
 					t.Errorf("renews %t, stream %d, frame %d: %v", renews, stream, number, err)
@@ -54,7 +55,7 @@ func TestReceiverFollowsRenewals(t *testing.T) {
 				from.Renew(i != 3)
 				frame := send(from, 1, 1<<2, 2, number)
 				forged := send(newGuard(start(1), NewKey()), 1, 1<<2, 2, number<<8)
-				expect(t, "forged", take(to, forged), paxos.DropSeal)
+				expect(t, "forged", take(to, forged), wire.DropSeal)
 				expect(t, "authentic", take(to, frame), paxos.DropNone)
 			}
 		}

@@ -30,7 +30,7 @@ func (g *Guard) Share(buf, data []byte, from paxos.NodeID) (shared []byte) {
 // has encrypted. The frame consists of so many bytes of buf as it returns, and then of shared.
 func (g *Guard) FinishShared(w *paxos.FrameWriter, buf, shared []byte, from paxos.NodeID) int {
 	n := wire.FinishShared(w, len(shared))
-	tag, number, covered := paxos.SealParts(buf)
+	tag, number, covered := wire.SealParts(buf)
 	own := buf[paxos.FrameHeaderSize:n]
 	additional := g.scratch.sharedData(covered, shared[len(shared)-wire.TrailerSize:])
 	copy(tag, g.sealer(from, 0, number).Seal(own[:0], number, own, additional)[len(own):])
@@ -50,7 +50,7 @@ func (s *scratch) sharedData(covered, trailer []byte) []byte {
 
 // openShared is open for a shared frame.
 func (s *scratch) openShared(r *keyring, to, frame []byte) bool {
-	tag, number, covered := paxos.SealParts(frame)
+	tag, number, covered := wire.SealParts(frame)
 	body := covered[coveredHeader:]
 	own, shared, trailer := wire.SplitShared(body)
 	if own == nil {

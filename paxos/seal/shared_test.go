@@ -11,7 +11,7 @@ import (
 // sendShared returns a frame of server 1 that ends with an Accept of data, and its messages.
 func sendShared(g *Guard, to paxos.NodeID, number uint64, data, shared []byte) (frame,
 	want []byte) {
-	m := paxos.Message{Kind: paxos.KindAccept, Ballot: paxos.MakeBallot(1, 1), Data: data,
+	m := paxos.Message{Kind: wire.KindAccept, Ballot: wire.MakeBallot(1, 1), Data: data,
 		Total: uint32(len(data))}
 	buf := make([]byte, 512)
 	var w paxos.FrameWriter
@@ -31,11 +31,11 @@ func TestSharedPartReachesEachFollower(t *testing.T) {
 	shared := g.Share(nil, batch, 1)
 	for id := paxos.NodeID(2); id <= 3; id++ {
 		frame, want := sendShared(g, id, 7, batch, shared)
-		if bytes.Contains(frame, batch[:8]) || !paxos.IsEncrypted(frame) {
+		if bytes.Contains(frame, batch[:8]) || !wire.IsEncrypted(frame) {
 			t.Fatalf("it is not encrypted: %q", frame)
 		}
 		again := bytes.Clone(frame)
-		h, messages, _ := paxos.ParseSealed(frame, 5, 1)
+		h, messages, _ := wire.ParseSealed(frame, 5, 1)
 		var into []byte
 		if id == 3 {
 			into = make([]byte, len(messages))
@@ -46,7 +46,7 @@ func TestSharedPartReachesEachFollower(t *testing.T) {
 		if !bytes.Equal(messages, want) {
 			t.Errorf("node %d reads %q, want %q", id, messages, want)
 		}
-		expect(t, "again", take(to, again), paxos.DropReplay)
+		expect(t, "again", take(to, again), wire.DropReplay)
 	}
 }
 
@@ -68,9 +68,9 @@ func TestSharedFramesCannotBeAltered(t *testing.T) {
 		}
 	}
 	empty := bytes.Clone(good[:paxos.FrameHeaderSize])
-	h, _, _ := paxos.ParseSealed(good, 5, 1)
+	h, _, _ := wire.ParseSealed(good, 5, 1)
 	clear(empty[len(empty)-2:]) // its length
-	expect(t, "without a trailer", to.Open(empty, &h), paxos.DropSeal)
+	expect(t, "without a trailer", to.Open(empty, &h), wire.DropSeal)
 	expect(t, "padded", take(to, append(good, 0, 0)), paxos.DropNone)
 }
 
@@ -80,7 +80,7 @@ func TestSharedPartCannotBeMoved(t *testing.T) {
 	other := g.Share(nil, bytes.ToUpper(batch), 1)
 	frame, _ := sendShared(g, 2, 1, batch, g.Share(nil, batch, 1))
 	copy(frame[len(frame)-len(other):], other)
-	expect(t, "another part", take(newGuard(start(1), secret), frame), paxos.DropSeal)
+	expect(t, "another part", take(newGuard(start(1), secret), frame), wire.DropSeal)
 }
 
 // Zeros encrypt to the key stream, which is the same only for the same key and nonce.
@@ -101,7 +101,7 @@ func TestSharedPartsHaveNoncesOfTheirOwn(t *testing.T) {
 			var w paxos.FrameWriter
 			w.Start(buf, paxos.FrameHeader{Sender: 1, Destination: 2, Stream: stream,
 				Number: number})
-			w.Append(&paxos.Message{Kind: paxos.KindSubmit, Data: zeros[wire.MessageHeaderSize:]})
+			w.Append(&paxos.Message{Kind: wire.KindSubmit, Data: zeros[wire.MessageHeaderSize:]})
 			note(buf[paxos.FrameHeaderSize:g.encrypt(&w, buf, zeros, 1, 1<<2)])
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/hmac"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // signLabel keeps signatures apart from the keys that are derived by the same HMAC.
@@ -23,9 +24,9 @@ func (g *Guard) Verify(tag, data []byte, owner paxos.NodeID, plain bool) paxos.D
 	case plain && (g == nil || g.acceptsPlain):
 		return paxos.DropNone
 	case plain:
-		return paxos.DropPlain
+		return wire.DropPlain
 	case g == nil:
-		return paxos.DropCheck
+		return wire.DropCheck
 	}
 	for key := range g.cfg.Keys {
 		sum := g.signature(key, data, owner)
@@ -33,7 +34,7 @@ func (g *Guard) Verify(tag, data []byte, owner paxos.NodeID, plain bool) paxos.D
 			return paxos.DropNone
 		}
 	}
-	return paxos.DropSeal
+	return wire.DropSeal
 }
 
 // signature returns the HMAC under the key with that index, or nil if it is not valid for owner.

@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // maxClientDownNs is the longest time until a client that lost its session is started again.
@@ -35,7 +35,7 @@ func (c *plan) recoveryBoundNs() int64 {
 	t := c.timing(1)
 	retry, client := int64(t.Retry), int64(t.ClientRetry)
 	attempts := int64(1)
-	if n := paxos.AcceptFrames(c.file.MTU, c.maxValue); n > c.queue {
+	if n := wire.AcceptFrames(c.file.MTU, c.maxValue); n > c.queue {
 		attempts += int64(n / c.queue)
 	}
 	expiry := int64(0)

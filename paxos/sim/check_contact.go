@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // On a link that retransmits, a leader counts acknowledged data as an answer to its heartbeats
@@ -38,7 +39,7 @@ func (w *world) watchContact(e *simwire.TapEvent) {
 	for len(rest) > 0 && drop == paxos.DropNone {
 		var m paxos.Message
 		rest, drop = paxos.Decode(rest, &m)
-		if drop == paxos.DropNone && m.Kind == paxos.KindAck {
+		if drop == paxos.DropNone && m.Kind == wire.KindAck {
 			c.retransmits = binary.LittleEndian.Uint32(m.Data[ackFlagsAt:])&ackRetransmits != 0
 		}
 	}

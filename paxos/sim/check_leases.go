@@ -6,6 +6,7 @@ import (
 	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node"
 )
 
@@ -28,7 +29,7 @@ func (w *world) watchLeases(e *simwire.TapEvent) {
 		var m paxos.Message
 		rest, drop = paxos.Decode(rest, &m)
 		l := &w.machines[e.To].leases
-		if drop == paxos.DropNone && m.Kind == paxos.KindHi && m.Flags&paxos.FlagClient == 0 &&
+		if drop == paxos.DropNone && m.Kind == wire.KindHi && m.Flags&wire.FlagClient == 0 &&
 			l.arrived[h.Sender] == 0 && h.Incarnation == l.of[h.Sender] {
 			l.arrived[h.Sender] = w.now
 		}
@@ -45,9 +46,9 @@ func (l *leases) read(s *node.Stepped, now int64) {
 		m := &s.In[i]
 		of := l.of[m.From]
 		switch {
-		case m.Kind == paxos.KindHi && (of == 0 || of == m.FromIncarnation || m.Question != 0):
+		case m.Kind == wire.KindHi && (of == 0 || of == m.FromIncarnation || m.Question != 0):
 			l.readAt[m.From], l.of[m.From] = now, m.FromIncarnation
-		case m.Kind == paxos.KindDelete && of == m.FromIncarnation:
+		case m.Kind == wire.KindDelete && of == m.FromIncarnation:
 			l.of[m.From] = 0
 		}
 	}

@@ -41,13 +41,13 @@ func (f *faults) updateReader() {
 // read is parse for callers that need the messages. It decrypts a copy of the frame.
 func (w *world) read(frame []byte) (h paxos.FrameHeader, messages []byte, drop paxos.Drop) {
 	h, messages, drop = w.parse(frame)
-	if drop != paxos.DropNone || !paxos.IsEncrypted(frame) {
+	if drop != paxos.DropNone || !wire.IsEncrypted(frame) {
 		return h, messages, drop
 	}
 	frame = bytes.Clone(frame)
 	reader := w.faults.hostile.reader
 	if reader == nil || !reader.Authentic(frame, &h) {
-		return h, nil, paxos.DropSeal
+		return h, nil, wire.DropSeal
 	}
 	return w.parse(frame)
 }
@@ -79,7 +79,7 @@ func (w *world) checkSealed(h *paxos.FrameHeader, frame []byte) {
 		step++
 	}
 	want := w.plan.file.Encrypt || step >= hostile.encryptAt
-	if paxos.IsEncrypted(frame) != want {
+	if wire.IsEncrypted(frame) != want {
 		w.suite.Fail("encryption", "%s encrypts: %v, want %v", m.name, !want, want)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -34,11 +35,11 @@ func (d *eavesdropper) hear(e simwire.TapEvent) {
 		encoded = encoded[:len(encoded)-len(rest)]
 		secret, ways := bytes.Repeat([]byte{marker}, 8), []string{m.Kind.String()}
 		switch m.Kind {
-		case paxos.KindReply:
+		case wire.KindReply:
 			secret = m.Data
-		case paxos.KindStatePart:
+		case wire.KindStatePart:
 			secret = bytes.Repeat([]byte{stateMarker}, 8)
-		case paxos.KindPiece: // only the link layer sends the same piece twice
+		case wire.KindPiece: // only the link layer sends the same piece twice
 			id := xxhash.Sum64(encoded) + uint64(e.From)<<8 + uint64(e.To)
 			if d.pieces[id] {
 				ways = append(ways, "repeat")
@@ -97,8 +98,8 @@ func eavesdrop(t *testing.T, encrypt bool) *eavesdropper {
 func TestEncryptionHidesValues(t *testing.T) {
 	for _, encrypt := range []bool{false, true} {
 		d := eavesdrop(t, encrypt)
-		for _, way := range []any{paxos.KindSubmitPart, paxos.KindAccept, paxos.KindReply,
-			paxos.KindStatePart, paxos.KindPiece, "repeat", "multicast"} {
+		for _, way := range []any{wire.KindSubmitPart, wire.KindAccept, wire.KindReply,
+			wire.KindStatePart, wire.KindPiece, "repeat", "multicast"} {
 			if d.sent[fmt.Sprint(way)] == 0 {
 				t.Errorf("encrypt = %v: nothing travelled by %v", encrypt, way)
 			}

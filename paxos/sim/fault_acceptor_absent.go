@@ -3,14 +3,14 @@ package sim
 import (
 	"slices"
 
-	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // retire waits until a membership change is complete. Then it sometimes switches the removed
 // acceptor's machine off permanently, as an operator may. Another acceptor loses its disk at once:
 // the new membership tolerates that, the old one would not.
-func (f *faults) retire(c paxos.Change) {
+func (f *faults) retire(c wire.Change) {
 	if c.Out == 0 || c.Out == c.In || c != f.asked[len(f.asked)-1] {
 		return // nobody leaves, or the next change has come first
 	}

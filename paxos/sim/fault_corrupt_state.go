@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/verify"
 	"wirepaxos/paxos/node"
 )
@@ -109,8 +110,8 @@ func (m *machine) checkWithheld(s *node.Stepped) {
 	diverged := m.host.checked.refusal == paxos.EventDiverged
 	for i := range s.Out.Now {
 		q := &s.Out.Now[i]
-		if q.Kind == paxos.KindStatePart && len(q.Data) > 0 ||
-			q.Kind == paxos.KindHi && diverged && q.Flags&(paxos.FlagAway|paxos.FlagClient) == 0 {
+		if q.Kind == wire.KindStatePart && len(q.Data) > 0 ||
+			q.Kind == wire.KindHi && diverged && q.Flags&(wire.FlagAway|wire.FlagClient) == 0 {
 			m.w.suite.Fail("verify", "%s sends a %v as if its state were sound", m.name, q.Kind)
 		}
 	}

@@ -12,6 +12,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/wal"
 )
@@ -92,7 +94,7 @@ func (left *leftover) recover(id uint64, keep uint16, before paxos.Instance, r *
 	file := *left.w.plan.file
 	dirs := node.StateDirs{
 		Names: []string{stateDir}, Sizes: left.w.plan.sizes, Keep: keep, Before: before,
-		Largest: paxos.LargestBatch(file.MTU, int(file.MaxValue)),
+		Largest: wire.LargestBatch(file.MTU, int(file.MaxValue)),
 		Draw:    func() uint64 { return max(1, r.next()) },
 		Logs:    func(dir string) ([]string, error) { return cluster.LogsOn(left.disk, dir) },
 		State: func(dir string, id uint64, group, node uint16) (*cluster.State, error) {
@@ -223,7 +225,7 @@ func (left *leftover) read(file *cluster.File, id uint16, deliver func(*paxos.De
 		return nil, nil, err
 	}
 	var records []paxos.Record
-	out := paxos.NewOutboxOf(0, 0)
+	out := outbox.NewOutboxOf(0, 0)
 	each := func(record *paxos.Record) error {
 		l.Redeliver(record, out)
 		records = append(records, *record)
@@ -253,7 +255,7 @@ func (left *leftover) storeOf(file *cluster.File, id uint16, role cluster.Roles)
 
 func (left *leftover) logConfig(file *cluster.File, id uint16) wal.Config {
 	return wal.Config{Identity: wal.Identity{Cluster: file.Cluster, Group: file.Group, Node: id},
-		Largest: paxos.LargestBatch(file.MTU, int(file.MaxValue)), Draw: left.random.next,
+		Largest: wire.LargestBatch(file.MTU, int(file.MaxValue)), Draw: left.random.next,
 		Memory: left.w.plan.sizes.LogMemory, Segment: left.w.plan.sizes.LogSegment}
 }
 

@@ -6,6 +6,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/wal"
 )
 
@@ -112,11 +114,12 @@ func (left *leftover) rewriteJournal(id uint16, at paxos.Instance, r *random) (b
 	add := func(v *paxos.Value) {
 		var batch []byte
 		if v != nil {
-			v.Client, v.Node, v.Data = forkClient, paxos.NodeID(id), make([]byte, paxos.TokenSize)
+			v.Client, v.Node, v.Data = forkClient, paxos.NodeID(id), make([]byte, wire.TokenSize)
 			batch = make([]byte, paxos.ValueOverhead+len(v.Data))
 			paxos.PutValue(batch, 0, v)
 		}
-		records = append(records, paxos.Record{Kind: paxos.RecordAccept, Instance: at, Data: batch})
+		records = append(records, paxos.Record{Kind: outbox.RecordAccept, Instance: at,
+			Data: batch})
 		at++
 	}
 	add(&paxos.Value{Kind: paxos.ValueOpen})
@@ -158,7 +161,7 @@ func (left *leftover) dropDelivered(id uint16, acked uint64) error {
 		}
 	}
 	for uint64(len(votes)) < acked { // each gets a group commit of its own
-		votes = append(votes, paxos.Record{Kind: paxos.RecordPromise, Ballot: state.Promised,
+		votes = append(votes, paxos.Record{Kind: outbox.RecordPromise, Ballot: state.Promised,
 			Incarnation: state.PromisedTo})
 	}
 	store := left.storeOf(file, id, cluster.Acceptor)

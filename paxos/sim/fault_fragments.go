@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node"
 )
 
@@ -28,7 +29,7 @@ func (m *machine) watchParts(s *node.Stepped) {
 	isPart := false
 	for i := range s.In {
 		a := &s.In[i]
-		if a.Kind != paxos.KindAccept || int(a.Total) == len(a.Data) {
+		if a.Kind != wire.KindAccept || int(a.Total) == len(a.Data) {
 			continue
 		}
 		p := &m.parts[a.Instance%paxos.Instance(len(m.parts))]

@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node"
 )
 
@@ -31,9 +31,9 @@ func (w *world) watchPauses(s *node.Stepped) {
 	}
 	for i := range s.In {
 		switch m := &s.In[i]; {
-		case m.Kind == paxos.KindHeard && m.Flags&paxos.FlagGap != 0:
+		case m.Kind == wire.KindHeard && m.Flags&wire.FlagGap != 0:
 			w.features[leadersWoken]++
-		case m.Kind != paxos.KindHeartbeat || m.Flags&paxos.FlagAway == 0:
+		case m.Kind != wire.KindHeartbeat || m.Flags&wire.FlagAway == 0:
 		case w.faults.ended:
 			w.features[idleHeartbeats]++
 		default:

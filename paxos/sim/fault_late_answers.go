@@ -7,6 +7,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // lateAnswers withholds from a restored machine the answers that prove its rollback, for longer
@@ -53,9 +54,9 @@ func (m *machine) withhold(frame []byte) []byte {
 		var q paxos.Message
 		rest, _ = paxos.Decode(rest, &q) // the check of the frame was right
 		switch q.Kind {
-		case paxos.KindHeartbeat, paxos.KindMembers, paxos.KindRecall:
+		case wire.KindHeartbeat, wire.KindMembers, wire.KindRecall:
 			w.Append(&q)
-		case paxos.KindWord:
+		case wire.KindWord:
 			if m.w.now >= m.late.until || m.late.prompt.Has(h.Sender) {
 				w.Append(&q)
 			}

@@ -6,6 +6,7 @@ import (
 	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node"
 )
 
@@ -62,9 +63,9 @@ func (m *machine) watchGaps(s *node.Stepped) {
 	p := roleOf[*paxos.Proposer](m, s.Node)
 	_, leads := p.Leading()
 	if !leads && m.inFlight[s.Node] > 0 && slices.ContainsFunc(s.In, func(in paxos.Message) bool {
-		return in.Kind == paxos.KindHi && in.Flags&paxos.FlagGap != 0
+		return in.Kind == wire.KindHi && in.Flags&wire.FlagGap != 0
 	}) && slices.ContainsFunc(s.Out.Now, func(out paxos.Message) bool {
-		return out.Kind == paxos.KindPrepare
+		return out.Kind == wire.KindPrepare
 	}) {
 		m.w.features[gapsInFlight]++
 	}

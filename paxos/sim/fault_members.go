@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // changeMembers asks the leader to remove an acceptor, add one, or both, as an operator would. Most
@@ -57,7 +58,7 @@ func (f *faults) askChange(leaves, joins paxos.NodeID) {
 		return
 	}
 	f.w.features[changesAsked]++
-	f.asked = append(f.asked, paxos.Change{Epoch: members.Epoch, Out: leaves, In: joins})
+	f.asked = append(f.asked, wire.Change{Epoch: members.Epoch, Out: leaves, In: joins})
 	f.w.trace.event(p.m, "proposer %d is asked to let acceptor %d in for %d", p.id, joins, leaves)
 	p.m.wake(f.w.now)
 	f.retire(f.asked[len(f.asked)-1])

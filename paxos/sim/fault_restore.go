@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node"
 )
 
@@ -119,10 +120,10 @@ func (f *faults) remembered() bool {
 func (m *machine) noteWALPositions(s *node.Stepped) {
 	for i := range s.In {
 		q := &s.In[i]
-		if q.Kind == paxos.KindAccepted && int(m.w.home[q.From]) != m.index {
+		if q.Kind == wire.KindAccepted && int(m.w.home[q.From]) != m.index {
 			m.acked[q.From] = max(m.acked[q.From], q.Sequence)
 		}
-		if q.Kind == paxos.KindWord && m.late != nil {
+		if q.Kind == wire.KindWord && m.late != nil {
 			m.noteAnswer(q)
 		}
 	}

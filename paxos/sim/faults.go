@@ -3,6 +3,7 @@ package sim
 import (
 	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // faults injects the faults of the profile until end, which repairs everything. Each family of
@@ -37,7 +38,7 @@ type faults struct {
 	operators random
 	members   random
 	absences  random
-	asked     []paxos.Change   // of the membership; Epoch: the one that each follows
+	asked     []wire.Change    // of the membership; Epoch: the one that each follows
 	latest    paxos.Membership // newest membership that any node has known
 	complete  paxos.Epoch      // the latest of which a leader has said that it holds
 	behind    paxos.NodeSet    // the minority of replaceOnBareMajority, while that runs

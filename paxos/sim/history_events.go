@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/wal"
 )
@@ -194,7 +194,7 @@ func (h *history) beginAnew(survivors []*server) error {
 	}
 	byName, byDisk := map[string]*server{}, map[cluster.Disk]*server{}
 	dirs := node.StateDirs{Sizes: h.w.plan.sizes, Draw: survivors[0].draw,
-		Largest: paxos.LargestBatch(f.MTU, int(f.MaxValue)),
+		Largest: wire.LargestBatch(f.MTU, int(f.MaxValue)),
 		Logs: func(dir string) ([]string, error) {
 			return cluster.LogsOn(byName[dir].disk, dir)
 		},

@@ -3,6 +3,7 @@ package sim
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/sim/internal/check"
@@ -41,7 +42,7 @@ func (m *machine) onStep(s node.Stepped) {
 // watchTails counts the tails from a log that end at a hole, or where their sender is.
 func (m *machine) watchTails(s *node.Stepped) {
 	for i := range s.In {
-		if q := &s.In[i]; q.Kind == paxos.KindStatePart && q.Flags&wire.FlagEnd != 0 {
+		if q := &s.In[i]; q.Kind == wire.KindStatePart && q.Flags&wire.FlagEnd != 0 {
 			m.w.features[shortTails]++
 		}
 	}
@@ -70,9 +71,9 @@ func (m *machine) onNotice(n node.Notice) {
 		w.leaders++
 		w.faults.onElection()
 		switch roleOf[*paxos.Proposer](m, n.Node).Leadership().Cause {
-		case paxos.CauseAsked:
+		case outbox.CauseAsked:
 			w.features[handoversDone]++
-		case paxos.CauseGap:
+		case outbox.CauseGap:
 			w.gaps++
 			w.features[gapsTold]++
 		}

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/sim/internal/guarantee"
 )
@@ -326,7 +327,7 @@ func (o *ordinary) pursueChange() {
 // onStep tells the model of the promises and votes in a step of a role.
 func (o *ordinary) onStep(v *place, s *node.Stepped) {
 	isVote := func(m paxos.Message) bool {
-		return m.Kind == paxos.KindPromise || m.Kind == paxos.KindAccepted
+		return m.Kind == wire.KindPromise || m.Kind == wire.KindAccepted
 	}
 	if s.Role == cluster.Acceptor {
 		if len(s.Out.Log) > 0 || v.disk.isImpaired() {
@@ -354,7 +355,7 @@ func (o *ordinary) onStep(v *place, s *node.Stepped) {
 			continue
 		}
 		isOwnBallot := int(m.Ballot.Proposer()) == v.member
-		if s.Role == cluster.Proposer && m.Kind == paxos.KindAccepted && isOwnBallot {
+		if s.Role == cluster.Proposer && m.Kind == wire.KindAccepted && isOwnBallot {
 			o.model.Led(v.process, uint64(m.Ballot))
 		}
 		for _, from := range o.places {

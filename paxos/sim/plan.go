@@ -7,6 +7,8 @@ import (
 	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/paths"
 	"wirepaxos/paxos/node"
 )
@@ -243,7 +245,7 @@ func (c *plan) drawRare(r *random, p *Profile, n *nodeCounts) {
 func (c *plan) setLargeValues(size int64, nodes int) {
 	f := c.file
 	const later = 4 // spares and learners that a profile may add
-	for paxos.AcceptFrames(f.MTU, int(size))*(nodes+later) > paxos.OutboxSize/2 {
+	for wire.AcceptFrames(f.MTU, int(size))*(nodes+later) > outbox.OutboxSize/2 {
 		size /= 2 // the cluster file would be refused
 	}
 	f.MaxValue, c.maxValue = size, int(size)
@@ -257,7 +259,7 @@ func (c *plan) setLargeValues(size int64, nodes int) {
 	}
 	c.sizes.ProposerBytes = max(c.sizes.ProposerBytes, int(capacity))
 	f.ValueBytes = max(f.ValueBytes, 1<<17, capacity)
-	frames := paxos.AcceptFrames(f.MTU, c.maxValue)
+	frames := wire.AcceptFrames(f.MTU, c.maxValue)
 	c.sizes.Inbox = max(c.sizes.Inbox, 2*frames)
 	c.sizes.Outbox = max(c.sizes.Outbox, 2*nodes*frames)
 	c.sizes.Arena = max(c.sizes.Arena, 4*c.maxValue)
@@ -269,7 +271,7 @@ func (c *plan) fitQueue(p *Profile) {
 	if c.file.MaxValue == 0 {
 		return
 	}
-	frames := paxos.AcceptFrames(c.file.MTU, c.maxValue)
+	frames := wire.AcceptFrames(c.file.MTU, c.maxValue)
 	if c.narrows(p) {
 		frames *= paths.Frames(c.file.MTU)
 	}
@@ -298,7 +300,7 @@ func (c *plan) setLongSessions(r *random) {
 // segments are recycled soon.
 func (c *plan) drawLogs(r random) {
 	c.file.Storage = cluster.StorageWAL
-	minSize := 3 * paxos.LogReserve(paxos.LargestBatch(c.file.MTU, int(c.file.MaxValue))) / 2
+	minSize := 3 * paxos.LogReserve(wire.LargestBatch(c.file.MTU, int(c.file.MaxValue))) / 2
 	for c.sizes.LogMemory = 1 << 12; c.sizes.LogMemory < minSize; c.sizes.LogMemory *= 2 {
 	}
 	c.sizes.LogMemory *= pick(&r, 1, 1, 2, 8) // only the largest leaves space for long batches

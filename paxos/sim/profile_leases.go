@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/replica"
 )
 
@@ -179,7 +179,7 @@ func (w *world) awaitLeases() {
 	bound := w.plan.recoveryBoundNs()
 	w.await("all learners are level while leases are held", bound, w.settled)
 	before := w.features[leasesEnded]
-	bound += int64(maxLease) + paxos.Tick + tickGraceNs + w.portionsLeft()*tickPauseNs
+	bound += int64(maxLease) + wire.Tick + tickGraceNs + w.portionsLeft()*tickPauseNs
 	w.await("every lease has ended", bound, func() bool { return w.portionsLeft() == 0 })
 	w.features[leasesIdle] += w.features[leasesEnded] - before
 }

@@ -10,6 +10,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // The profile "resumed" is a history in which virtual machines pause, and go back to snapshots of
@@ -62,7 +63,7 @@ func (h *history) playResumes() {
 func (h *history) watchNonces() func(simwire.TapEvent) {
 	texts := map[nonce]uint64{}
 	return func(e simwire.TapEvent) {
-		header, _, drop := paxos.ParseSealed(e.Data, paxos.Cluster(h.cluster), 1)
+		header, _, drop := wire.ParseSealed(e.Data, paxos.Cluster(h.cluster), 1)
 		if e.Kind != simwire.Sent || drop != paxos.DropNone {
 			return
 		}

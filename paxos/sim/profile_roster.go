@@ -18,8 +18,8 @@ import (
 
 // rosterFaults is the state of that operator.
 type rosterFaults struct {
-	latest paxos.Roster // that any learner has delivered
-	goal   paxos.Change // that the leader was asked to reach by itself; zero: none
+	latest wire.Roster // that any learner has delivered
+	goal   wire.Change // that the leader was asked to reach by itself; zero: none
 }
 
 func rosterAddress(id paxos.NodeID) string { return fmt.Sprintf("r%d:7471", id) }
@@ -76,7 +76,7 @@ func (m *machine) startTime() uint64 {
 	return uint64(m.w.now / ms)
 }
 
-func (f *faults) latestRoster() paxos.Roster {
+func (f *faults) latestRoster() wire.Roster {
 	for _, l := range rolesOf[*paxos.Learner](f.w.machines...) {
 		if r := l.role.Roster(); r.Version > f.roster.latest.Version {
 			f.roster.latest = r
@@ -99,10 +99,10 @@ func (f *faults) beginRoster() {
 	again()
 }
 
-func (f *faults) editRoster(p running[*paxos.Proposer], roster paxos.Roster, r *random) {
+func (f *faults) editRoster(p running[*paxos.Proposer], roster wire.Roster, r *random) {
 	voters, goal := p.role.Members(), &f.roster.goal
 	if voters.Has(goal.In) && roster.Of(goal.In).Goal == wire.GoalNone {
-		*goal = paxos.Change{}
+		*goal = wire.Change{}
 		f.tally["replicas that joined by themselves"]++
 	}
 	id, other := f.pickAcceptor(r), f.pickAcceptor(r)
@@ -133,10 +133,10 @@ func (f *faults) editRoster(p running[*paxos.Proposer], roster paxos.Roster, r *
 		if voters.Has(other) {
 			e.Replaces = other
 		}
-		if !f.mayPursue(&voters, paxos.Change{Out: e.Replaces, In: id}) {
+		if !f.mayPursue(&voters, wire.Change{Out: e.Replaces, In: id}) {
 			return
 		}
-		*goal = paxos.Change{Out: e.Replaces, In: id}
+		*goal = wire.Change{Out: e.Replaces, In: id}
 	}
 	e.Address, e.Since = rosterAddress(e.Node), roster.Of(e.Node).Since
 	if e.Since == 0 {
@@ -150,7 +150,7 @@ func (f *faults) editRoster(p running[*paxos.Proposer], roster paxos.Roster, r *
 
 // mayPursue reports whether a majority would still vote after a change, also if an earlier request
 // is chosen first.
-func (f *faults) mayPursue(voters *paxos.Membership, c paxos.Change) bool {
+func (f *faults) mayPursue(voters *paxos.Membership, c wire.Change) bool {
 	return f.staysPossible(voters, c.Out, c.In) &&
-		!slices.ContainsFunc(f.asked, func(c paxos.Change) bool { return c.Epoch == voters.Epoch })
+		!slices.ContainsFunc(f.asked, func(c wire.Change) bool { return c.Epoch == voters.Epoch })
 }

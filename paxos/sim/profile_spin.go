@@ -6,6 +6,7 @@ import (
 	"wirepaxos/internal/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node"
 )
 
@@ -94,9 +95,9 @@ func (m *machine) watchStepOrder(s *node.Stepped) {
 	for _, list := range [][]paxos.Message{s.Out.Now, s.Out.After} {
 		for i := range list {
 			switch list[i].Kind {
-			case paxos.KindAccept:
+			case wire.KindAccept:
 				o.proposed, o.proposedAt = true, m.w.now
-			case paxos.KindAccepted:
+			case wire.KindAccepted:
 				o.voted, o.votedAt = true, m.w.now
 			}
 		}
@@ -117,11 +118,11 @@ func (w *world) watchFrameOrder(e *simwire.TapEvent) {
 		var m paxos.Message
 		rest, drop = paxos.Decode(rest, &m)
 		o.sent |= 1 << m.Kind
-		isAccept, isVote := m.Kind == paxos.KindAccept, m.Kind == paxos.KindAccepted
+		isAccept, isVote := m.Kind == wire.KindAccept, m.Kind == wire.KindAccepted
 		switch {
-		case isAccept && isDirect && o.flushedEarly.has(paxos.KindAccept) && !o.proposed:
+		case isAccept && isDirect && o.flushedEarly.has(wire.KindAccept) && !o.proposed:
 			w.features[acceptsPostponed]++
-		case isVote && o.flushedEarly.has(paxos.KindReply) && !o.voted && o.votedAt == w.now:
+		case isVote && o.flushedEarly.has(wire.KindReply) && !o.voted && o.votedAt == w.now:
 			w.features[votesPostponed]++
 		case isVote && w.hasWaited(o.votedAt, w.plan.voteDelay):
 			w.features[votesDelayed]++

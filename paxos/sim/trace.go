@@ -13,6 +13,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/call"
 )
@@ -81,8 +82,8 @@ func (t *trace) line(format string, args ...any) {
 func (w *world) parse(frame []byte) (h paxos.FrameHeader, messages []byte, drop paxos.Drop) {
 	f := w.plan.file
 	h, messages, drop = paxos.ParseFrame(frame, paxos.Cluster(f.Cluster), paxos.Group(f.Group))
-	if drop == paxos.DropFrameKind {
-		return paxos.ParseSealed(frame, paxos.Cluster(f.Cluster), paxos.Group(f.Group))
+	if drop == wire.DropFrameKind {
+		return wire.ParseSealed(frame, paxos.Cluster(f.Cluster), paxos.Group(f.Group))
 	}
 	return h, messages, drop
 }

@@ -7,6 +7,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Offsets in a frame: WIRE.md, "Frame".
@@ -44,12 +45,12 @@ func (s *Stranger) hearFrame(frame []byte) (h paxos.FrameHeader, ok bool) {
 		return h, false
 	}
 	n := &s.nodes[h.Sender]
-	n.header, s.sealed = h, paxos.IsSealed(frame)
+	n.header, s.sealed = h, wire.IsSealed(frame)
 	if h.Stream != 0 && h.Stream < paxos.MaxNodes {
 		n.numbers[h.Stream] = h.Number + 1
 		s.nodes[h.Destination].stream = h.Stream
 	}
-	if paxos.IsEncrypted(frame) {
+	if wire.IsEncrypted(frame) {
 		return h, true
 	}
 	m := paxos.Message{From: h.Sender}
@@ -69,8 +70,8 @@ func read(frame []byte) (h paxos.FrameHeader, messages []byte, ok bool) {
 		return h, nil, false
 	}
 	parse := paxos.ParseFrame
-	if paxos.IsSealed(frame) {
-		parse = paxos.ParseSealed
+	if wire.IsSealed(frame) {
+		parse = wire.ParseSealed
 	}
 	h, messages, drop := parse(frame, paxos.Cluster(binary.LittleEndian.Uint64(frame[offCluster:])),
 		paxos.Group(binary.LittleEndian.Uint16(frame[offGroup:])))
@@ -79,7 +80,7 @@ func read(frame []byte) (h paxos.FrameHeader, messages []byte, ok bool) {
 
 // setPlain turns a frame into an unauthenticated one with a valid CRC.
 func setPlain(frame []byte) {
-	frame[offKind] = paxos.FrameMessages
+	frame[offKind] = wire.FrameMessages
 	clear(frame[offCheck:offJoinEpoch])
 	binary.LittleEndian.PutUint32(frame[offCheck:],
 		crc32c.Update(binary.LittleEndian.Uint32(frame), frame[offJoinEpoch:]))
@@ -101,25 +102,25 @@ func (s *Stranger) keep(frame []byte, from, to paxos.NodeID) {
 func (s *Stranger) learn(n *heard, m *paxos.Message) {
 	s.epoch = max(s.epoch, m.Epoch)
 	switch m.Kind {
-	case paxos.KindPrepare, paxos.KindAccept, paxos.KindHeartbeat:
+	case wire.KindPrepare, wire.KindAccept, wire.KindHeartbeat:
 		n.roles |= cluster.Proposer
 		s.ballot = max(s.ballot, m.Ballot)
 		s.next = max(s.next, m.High)
-		if m.Kind == paxos.KindAccept {
+		if m.Kind == wire.KindAccept {
 			s.next = max(s.next, m.Instance+1)
 			s.learnSession(m.Data)
 		}
-	case paxos.KindPromise, paxos.KindAccepted, paxos.KindHeard, paxos.KindPreempted:
+	case wire.KindPromise, wire.KindAccepted, wire.KindHeard, wire.KindPreempted:
 		n.roles |= cluster.Acceptor
-	case paxos.KindReply, paxos.KindSession:
+	case wire.KindReply, wire.KindSession:
 		n.roles |= cluster.Learner
-	case paxos.KindHi:
-		if m.Flags&paxos.FlagClient != 0 {
+	case wire.KindHi:
+		if m.Flags&wire.FlagClient != 0 {
 			n.roles |= cluster.Client
 		} else {
 			n.roles |= cluster.Learner
 		}
-	case paxos.KindSubmit:
+	case wire.KindSubmit:
 		n.roles |= cluster.Client
 		s.learnSession(m.Data)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 const (
@@ -32,12 +33,12 @@ func listening(tricks ...Trick) *Stranger {
 	value := paxos.Value{Client: 9, Sequence: 3, Oldest: 3, Generation: 2, Node: client}
 	batch := make([]byte, paxos.ValueOverhead)
 	paxos.PutValue(batch, 0, &value)
-	ballot := paxos.MakeBallot(4, proposer)
-	say(s, client, proposer, paxos.Message{Kind: paxos.KindSubmit, Data: batch})
-	say(s, proposer, acceptor, paxos.Message{Kind: paxos.KindAccept, Ballot: ballot, Instance: 70,
+	ballot := wire.MakeBallot(4, proposer)
+	say(s, client, proposer, paxos.Message{Kind: wire.KindSubmit, Data: batch})
+	say(s, proposer, acceptor, paxos.Message{Kind: wire.KindAccept, Ballot: ballot, Instance: 70,
 		Total: uint32(len(batch)), Data: batch})
-	say(s, acceptor, learner, paxos.Message{Kind: paxos.KindAccepted, Ballot: ballot})
-	say(s, learner, client, paxos.Message{Kind: paxos.KindReply})
+	say(s, acceptor, learner, paxos.Message{Kind: wire.KindAccepted, Ballot: ballot})
+	say(s, learner, client, paxos.Message{Kind: wire.KindReply})
 	return s
 }
 
@@ -45,22 +46,22 @@ func listening(tricks ...Trick) *Stranger {
 func TestTricks(t *testing.T) {
 	for trick, want := range map[Trick]func(m *paxos.Message) bool{
 		Prepare: func(m *paxos.Message) bool {
-			return m.Kind == paxos.KindPrepare && m.Ballot.Round() == paxos.MaxRound
+			return m.Kind == wire.KindPrepare && m.Ballot.Round() == wire.MaxRound
 		},
 		Heartbeat: func(m *paxos.Message) bool {
-			return m.Kind == paxos.KindHeartbeat && m.Low == paxos.MaxInstance
+			return m.Kind == wire.KindHeartbeat && m.Low == paxos.MaxInstance
 		},
 		Votes: func(m *paxos.Message) bool {
-			return m.Ballot == paxos.MakeBallot(5, proposer) && (m.Kind == paxos.KindAccepted ||
-				m.Kind == paxos.KindAccept && m.Instance >= 71 && len(m.Data) == 0)
+			return m.Ballot == wire.MakeBallot(5, proposer) && (m.Kind == wire.KindAccepted ||
+				m.Kind == wire.KindAccept && m.Instance >= 71 && len(m.Data) == 0)
 		},
 		Delete: func(m *paxos.Message) bool {
-			return m.Kind == paxos.KindDelete && m.From == learner
+			return m.Kind == wire.KindDelete && m.From == learner
 		},
 		Open: func(m *paxos.Message) bool {
 			var v paxos.Value
 			_, ok := paxos.NextValue(m.Data, &v)
-			return ok && m.Kind == paxos.KindSubmit && v.Kind == paxos.ValueOpen && v.Client == 9 &&
+			return ok && m.Kind == wire.KindSubmit && v.Kind == paxos.ValueOpen && v.Client == 9 &&
 				v.Generation == 2
 		},
 		Repeat: func(m *paxos.Message) bool { return m.Kind != 0 },

@@ -6,6 +6,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // forge plans the frames of an attack. It plans none if too little was heard.
@@ -13,17 +14,17 @@ func (s *Stranger) forge(trick Trick) {
 	leader := s.ballot.Proposer()
 	switch trick {
 	case Prepare:
-		s.toAll(trick, leader, cluster.Acceptor, paxos.Message{Kind: paxos.KindPrepare,
-			Epoch: s.epoch, Ballot: paxos.MakeBallot(paxos.MaxRound, leader), Instance: s.next})
+		s.toAll(trick, leader, cluster.Acceptor, paxos.Message{Kind: wire.KindPrepare,
+			Epoch: s.epoch, Ballot: wire.MakeBallot(wire.MaxRound, leader), Instance: s.next})
 	case Heartbeat:
 		s.toAll(trick, leader, cluster.Acceptor|cluster.Learner|cluster.Proposer,
-			paxos.Message{Kind: paxos.KindHeartbeat, Epoch: s.epoch, Ballot: s.ballot,
+			paxos.Message{Kind: wire.KindHeartbeat, Epoch: s.epoch, Ballot: s.ballot,
 				Low: paxos.MaxInstance, High: paxos.MaxInstance})
 	case Votes:
 		s.forgeVotes(leader)
 	case Delete:
 		s.toAll(trick, s.any(cluster.Learner), cluster.Acceptor|cluster.Proposer,
-			paxos.Message{Kind: paxos.KindDelete})
+			paxos.Message{Kind: wire.KindDelete})
 	case Open:
 		s.forgeOpen(leader)
 	}
@@ -65,9 +66,9 @@ const instancesAhead = 16
 // forgeVotes plans Accepts of no-ops to a learner, by a ballot above the leader's, and votes of all
 // acceptors for them.
 func (s *Stranger) forgeVotes(leader paxos.NodeID) {
-	learner, ballot := s.any(cluster.Learner), paxos.MakeBallot(s.ballot.Round()+1, leader)
+	learner, ballot := s.any(cluster.Learner), wire.MakeBallot(s.ballot.Round()+1, leader)
 	for i := range paxos.Instance(instancesAhead) {
-		s.plan(Votes, leader, learner, paxos.Message{Kind: paxos.KindAccept, Epoch: s.epoch,
+		s.plan(Votes, leader, learner, paxos.Message{Kind: wire.KindAccept, Epoch: s.epoch,
 			Ballot: ballot, Instance: s.next + i})
 	}
 	votes := make([]byte, 16) // an accepted entry: WIRE.md, "Lists and batches"
@@ -75,7 +76,7 @@ func (s *Stranger) forgeVotes(leader paxos.NodeID) {
 	binary.LittleEndian.PutUint32(votes[8:], instancesAhead)
 	for id := range s.nodes {
 		if s.nodes[id].roles.Has(cluster.Acceptor) {
-			s.plan(Votes, paxos.NodeID(id), learner, paxos.Message{Kind: paxos.KindAccepted,
+			s.plan(Votes, paxos.NodeID(id), learner, paxos.Message{Kind: wire.KindAccepted,
 				Ballot: ballot, Data: votes})
 		}
 	}
@@ -90,7 +91,7 @@ func (s *Stranger) forgeOpen(leader paxos.NodeID) {
 	v.Kind, v.Sequence, v.Oldest = paxos.ValueOpen, 0, 0
 	v.Data = binary.LittleEndian.AppendUint64(nil, s.draw())
 	batch := make([]byte, paxos.ValueOverhead+len(v.Data))
-	s.plan(Open, v.Node, leader, paxos.Message{Kind: paxos.KindSubmit,
+	s.plan(Open, v.Node, leader, paxos.Message{Kind: wire.KindSubmit,
 		Data: batch[:paxos.PutValue(batch, 0, &v)]})
 }
 
@@ -120,7 +121,7 @@ func (s *Stranger) write(buf []byte, g *forgery) []byte {
 	}
 	frame := buf[:w.Finish()]
 	if old := s.kept[s.below(keptFrames)].data; s.sealed && old != nil && s.below(2) == 0 {
-		frame[offKind] = paxos.FrameSealed // with the tag of another frame
+		frame[offKind] = wire.FrameSealed // with the tag of another frame
 		copy(frame[offCheck:offJoinEpoch], old[offCheck:])
 	}
 	return frame
@@ -144,15 +145,15 @@ func (s *Stranger) reuse(buf []byte, trick Trick) (f Frame, ok bool) {
 // alter changes the frame's number, any byte behind its check, or whether it claims to be
 // encrypted. It leaves some tags as they are.
 func (s *Stranger) alter(frame []byte) {
-	if paxos.IsEncrypted(frame) && s.below(4) == 0 {
-		frame[offKind] = paxos.FrameSealed
+	if wire.IsEncrypted(frame) && s.below(4) == 0 {
+		frame[offKind] = wire.FrameSealed
 	} else if s.below(2) == 0 {
 		number := binary.LittleEndian.Uint64(frame[offNumber:])
 		binary.LittleEndian.PutUint64(frame[offNumber:], number+1+s.draw()%1000)
 	} else {
 		frame[offJoinEpoch+s.below(len(frame)-offJoinEpoch)] ^= byte(1 + s.below(255))
 	}
-	if !paxos.IsSealed(frame) || s.below(4) == 0 {
+	if !wire.IsSealed(frame) || s.below(4) == 0 {
 		setPlain(frame)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // download receives one file of a snapshot. It requests the bytes of a sliding window, which grows
 // by the bytes received and halves after a timeout.
 type download struct {
-	flag  uint8    // paxos.FlagTail: the log tail; 0: the checkpoint
+	flag  uint8    // wire.FlagTail: the log tail; 0: the checkpoint
 	have  uint64   // everything below was received
 	ahead []extent // received ranges above have, sorted and disjoint
 	end   uint64   // everything below was asked for
@@ -86,7 +86,7 @@ func (t *download) add(m *paxos.Message) (news bool) {
 		t.keep(from, m.Data)
 		news = true
 	}
-	isLast := m.Flags&paxos.FlagLast != 0
+	isLast := m.Flags&wire.FlagLast != 0
 	endsHere := isLast && to == t.have
 	reachedEdge := news && t.edge == t.have && t.edge > 0
 	if endsHere || reachedEdge {

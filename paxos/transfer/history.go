@@ -88,7 +88,7 @@ func (o *snapshot) has(i paxos.Instance) bool {
 
 // announce tells a receiver the id of a snapshot without a checkpoint.
 func (o *snapshot) announce(to paxos.NodeID, out *paxos.Outbox) {
-	m := out.Send(paxos.KindStatePart, to)
+	m := out.Send(wire.KindStatePart, to)
 	wire.SetSnapshotID(m, o.token)
 	m.Instance, m.Flags = max(o.position, 1), wire.FlagLog
 }

@@ -105,7 +105,7 @@ func (t *receiver) step(x *Transfer, l *paxos.Learner, in []paxos.Message,
 	}
 	t.records = t.records[:0]
 	for i := range in {
-		if m := &in[i]; m.Kind == paxos.KindStatePart {
+		if m := &in[i]; m.Kind == wire.KindStatePart {
 			t.onPart(x, l, m)
 		}
 	}
@@ -193,7 +193,7 @@ func (t *receiver) tail(from uint64) {
 	t.stage = following
 	t.dry = true
 	t.final = false
-	t.in.begin(paxos.FlagTail, from)
+	t.in.begin(wire.FlagTail, from)
 }
 
 // onPart handles snapshot bytes, or the answer that there is no snapshot. The first snapshot wins,
@@ -216,7 +216,7 @@ func (t *receiver) onPart(x *Transfer, l *paxos.Learner, m *paxos.Message) {
 		}
 		return
 	}
-	if t.token == 0 && t.stage == fetching && m.Flags&paxos.FlagTail == 0 &&
+	if t.token == 0 && t.stage == fetching && m.Flags&wire.FlagTail == 0 &&
 		wire.SnapshotID(m) != t.bad {
 		fromLog := m.Flags&wire.FlagLog != 0
 		onlyTail := fromLog || m.Instance <= obsolete(l) // the learner is past the checkpoint
@@ -232,7 +232,7 @@ func (t *receiver) onPart(x *Transfer, l *paxos.Learner, m *paxos.Message) {
 			t.askAt = now
 		}
 	}
-	if wire.SnapshotID(m) != t.token || m.Flags&paxos.FlagTail != t.in.flag {
+	if wire.SnapshotID(m) != t.token || m.Flags&wire.FlagTail != t.in.flag {
 		return
 	}
 	t.heard = now
@@ -374,14 +374,14 @@ func (t *receiver) wantsLog(l *paxos.Learner) bool {
 
 // send requests n bytes.
 func (t *receiver) send(from, n uint64, l *paxos.Learner, out *paxos.Outbox) {
-	m := out.Send(paxos.KindStateAsk, t.others[t.sender])
+	m := out.Send(wire.KindStateAsk, t.others[t.sender])
 	wire.SetSnapshotID(m, t.token)
 	wire.SetSnapshotOffset(m, from)
 	m.Instance = obsolete(l)
 	m.Total = uint32(n)
 	m.Flags = t.in.flag
 	if t.state != nil {
-		m.Flags |= paxos.FlagValues
+		m.Flags |= wire.FlagValues
 	}
 	if t.wantsLog(l) {
 		m.Flags |= wire.FlagLog

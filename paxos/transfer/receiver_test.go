@@ -144,8 +144,8 @@ func TestFailingFollowerMakesWayForTheLeader(t *testing.T) {
 		x := New(Config{Learner: 5, Others: slices.Clone(others), MTU: 536, Retry: 1, Lease: 100,
 			Start: func(w *wal.Work) { _ = w.Do() }})
 		out := paxos.NewOutbox()
-		l.Step(0, []paxos.Message{{Kind: paxos.KindHeartbeat, From: leader,
-			Ballot: paxos.MakeBallot(1, leader)}}, out)
+		l.Step(0, []paxos.Message{{Kind: wire.KindHeartbeat, From: leader,
+			Ballot: wire.MakeBallot(1, leader)}}, out)
 		l.Quarantine()
 		var asked []paxos.NodeID
 		var answers []paxos.Message
@@ -168,7 +168,7 @@ func TestFailingFollowerMakesWayForTheLeader(t *testing.T) {
 
 // announceAndFail announces a snapshot to a first request, and tells a later one that it is gone.
 func announceAndFail(request *paxos.Message, id uint64) paxos.Message {
-	m := paxos.Message{Kind: paxos.KindStatePart, From: request.To}
+	m := paxos.Message{Kind: wire.KindStatePart, From: request.To}
 	wire.SetSnapshotID(&m, wire.SnapshotID(request))
 	if wire.SnapshotID(request) == 0 {
 		wire.SetSnapshotID(&m, id)

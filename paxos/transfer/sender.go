@@ -74,7 +74,7 @@ func (g *sender) step(x *Transfer, l *paxos.Learner, in []paxos.Message,
 	out *paxos.Outbox, mayFreeze bool) {
 	g.readLog(x, l)
 	for i := range in {
-		if m := &in[i]; m.Kind == paxos.KindStateAsk {
+		if m := &in[i]; m.Kind == wire.KindStateAsk {
 			g.onAsk(x, l, m, out, mayFreeze)
 		}
 	}
@@ -140,14 +140,14 @@ func (g *sender) onAsk(x *Transfer, l *paxos.Learner, m *paxos.Message, out *pax
 	isAvailable := o != nil && !o.over.Load()
 	wantsAnother := isAvailable && id != 0 && id != o.token
 	if !isAvailable || wantsAnother {
-		wire.SetSnapshotID(out.Send(paxos.KindStatePart, m.From), id)
+		wire.SetSnapshotID(out.Send(wire.KindStatePart, m.From), id)
 		return
 	}
 	if id != 0 {
 		o.use(x.now, x.link(m.From))
 		g.noteEnd(m.From)
 	}
-	r := request{to: m.From, flag: m.Flags & paxos.FlagTail, from: wire.SnapshotOffset(m),
+	r := request{to: m.From, flag: m.Flags & wire.FlagTail, from: wire.SnapshotOffset(m),
 		n: int(min(m.Total, burstBytes))}
 	if len(o.requests) < maxRequests && !o.owes(r) {
 		o.requests = append(o.requests, r)
@@ -159,7 +159,7 @@ func (g *sender) onAsk(x *Transfer, l *paxos.Learner, m *paxos.Message, out *pax
 func (g *sender) offer(x *Transfer, l *paxos.Learner, m *paxos.Message, out *paxos.Outbox,
 	mayFreeze bool) bool {
 	watermark, _, _ := l.Delivered()
-	whole := m.Flags&paxos.FlagValues != 0
+	whole := m.Flags&wire.FlagValues != 0
 	ahead := !l.Behind() && !l.Frozen() && watermark > m.Instance
 	hasState := ahead && (!whole || g.canFreeze())
 	fromLog := g.prefersLog(m, hasState)
@@ -184,7 +184,7 @@ func (g *sender) offer(x *Transfer, l *paxos.Learner, m *paxos.Message, out *pax
 		if x.now-o.askedAt > g.rest {
 			o.over.Store(true)
 		}
-		out.Send(paxos.KindStatePart, m.From)
+		out.Send(wire.KindStatePart, m.From)
 		return false
 	}
 	return true

@@ -46,7 +46,7 @@ type snapshot struct {
 // request asks for a byte range of a snapshot.
 type request struct {
 	to   paxos.NodeID
-	flag uint8 // paxos.FlagTail: of the tail
+	flag uint8 // wire.FlagTail: of the tail
 	from uint64
 	n    int
 }
@@ -296,7 +296,7 @@ func (o *snapshot) owes(r request) bool {
 // sendPart sends the next bytes of an answer.
 func (o *snapshot) sendPart(a *answer, size int, out *paxos.Outbox) {
 	n := min(len(a.data), size)
-	m := out.Send(paxos.KindStatePart, a.to)
+	m := out.Send(wire.KindStatePart, a.to)
 	wire.SetSnapshotID(m, o.token)
 	wire.SetSnapshotOffset(m, a.from)
 	m.Instance = max(o.position, 1) // 0: there is none
@@ -308,7 +308,7 @@ func (o *snapshot) sendPart(a *answer, size int, out *paxos.Outbox) {
 	if len(a.data) == 0 {
 		a.n = 0
 		if a.last {
-			m.Flags |= paxos.FlagLast
+			m.Flags |= wire.FlagLast
 		}
 		if a.last && !o.follows() {
 			m.Flags |= wire.FlagEnd

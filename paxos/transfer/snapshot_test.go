@@ -7,6 +7,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A tail is the same in memory, in its file and across both, also behind a part from the log. It
@@ -34,7 +35,7 @@ func TestTailInMemoryAndFile(t *testing.T) {
 			from := []int{random.IntN(len(want)), len(want) - random.IntN(len(more)+1),
 				max(0, len(want)-keptChunks*chunkBytes-burstBytes)}[random.IntN(3)]
 			o.requests = append(o.requests,
-				request{flag: paxos.FlagTail, from: uint64(from), n: burstBytes})
+				request{flag: wire.FlagTail, from: uint64(from), n: burstBytes})
 			if o.prepareSpill() {
 				_ = o.spill(scratch) // an answer shows a failure
 			}
@@ -62,7 +63,7 @@ func TestBackloggedReceiver(t *testing.T) {
 	r.receiver.stage = restoring
 	for offset := 0; offset <= maxBacklog; offset += part {
 		m := partAt(offset)
-		m.Flags = paxos.FlagTail
+		m.Flags = wire.FlagTail
 		r.step(0, m)
 	}
 	asks := 0

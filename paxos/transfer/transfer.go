@@ -26,6 +26,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/wal"
 )
 
@@ -79,7 +80,7 @@ const pollNs = 100_000
 func New(c Config) *Transfer {
 	x := &Transfer{start: c.Start, links: c.Links,
 		sender: sender{state: c.State, scratch: c.Scratch, token: c.Token, history: c.History,
-			part: paxos.StatePartSize(c.MTU), keep: c.Lease, rest: 4 * c.Retry},
+			part: wire.StatePartSize(c.MTU), keep: c.Lease, rest: 4 * c.Retry},
 		receiver: receiver{state: c.State, scratch: c.Scratch, others: slices.Clone(c.Others),
 			retry: c.Retry, maxSilence: c.Lease, history: c.History, self: c.Learner},
 	}

@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/wal"
 )
 
@@ -57,7 +58,7 @@ func newReceiver(t *testing.T, toOthers link.State) *rig {
 }
 
 func partAt(offset int) paxos.Message {
-	return paxos.Message{Kind: paxos.KindStatePart, From: 2, Instance: 9, Token: token,
+	return paxos.Message{Kind: wire.KindStatePart, From: 2, Instance: 9, Token: token,
 		Sequence: uint64(offset), Data: make([]byte, part)}
 }
 
@@ -106,7 +107,7 @@ func TestWindowFollowsTheRate(t *testing.T) {
 func TestLastPartOvertakes(t *testing.T) {
 	r := newReceiver(t, link.State{})
 	last := partAt(part)
-	last.Flags = paxos.FlagLast
+	last.Flags = wire.FlagLast
 	if r.step(0, last, partAt(0)); !r.receiver.in.last {
 		t.Error("it waits for more")
 	}
@@ -138,8 +139,8 @@ func TestLeaderIsNotAskedFirst(t *testing.T) {
 		r := newRig(link.State{})
 		r.l.Quarantine()
 		asks := r.step(0)
-		r.l.Step(r.at, []paxos.Message{{Kind: paxos.KindHeartbeat, From: leader,
-			Ballot: paxos.MakeBallot(1, leader)}}, r.out)
+		r.l.Step(r.at, []paxos.Message{{Kind: wire.KindHeartbeat, From: leader,
+			Ballot: wire.MakeBallot(1, leader)}}, r.out)
 		if asks = append(asks, r.step(10*ms)...); len(asks) != 1 || asks[0].To == leader {
 			t.Errorf("with leader %d it sends %v", leader, asks)
 		}
@@ -184,7 +185,7 @@ func TestGiverLeavesAReserve(t *testing.T) {
 
 func TestGiverAnswersOnceWhatWaits(t *testing.T) {
 	r := newGiver(link.State{Window: 32 * part, InFlight: 32 * part})
-	ask := paxos.Message{Kind: paxos.KindStateAsk, From: 1, Token: token, Total: part}
+	ask := paxos.Message{Kind: wire.KindStateAsk, From: 1, Token: token, Total: part}
 	if r.step(0, ask); len(r.sender.snapshot.requests) != 0 {
 		t.Error("it queues a question for bytes that wait")
 	}

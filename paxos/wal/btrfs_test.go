@@ -9,6 +9,7 @@ import (
 	"wirepaxos/internal/disktest"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // On a full btrfs, which copies on write, a log waits. It goes on when there is room again.
@@ -33,7 +34,7 @@ func TestFullBtrfs(t *testing.T) {
 			if s.Failed != "" {
 				t.Fatal(s.Failed)
 			}
-			for ; l.Room() >= paxos.LogSize(len(data)); next++ {
+			for ; l.Room() >= outbox.LogSize(len(data)); next++ {
 				l.Append(vote(next, data), next)
 			}
 			w.Wake()

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // grown returns a model whose log has several segments, and the recovery of its log.
@@ -82,7 +83,7 @@ func TestLostGroup(t *testing.T) {
 	m, _ := grown(t, 5)
 	op := Op{}
 	for {
-		for m.log.Room() >= 2*paxos.LogSize(m.cfg.Largest) {
+		for m.log.Room() >= 2*outbox.LogSize(m.cfg.Largest) {
 			m.step()
 		}
 		if op, _ = m.log.Next(m.now); len(op.data) >= 2*BlockSize {
@@ -148,7 +149,8 @@ func TestOtherHistory(t *testing.T) {
 	for i := range 2 {
 		l := r.Log()
 		for j := range 2 {
-			l.Append([]paxos.Record{{Kind: paxos.RecordPromise, Ballot: paxos.Ballot(1000 + i)}}, 0)
+			l.Append([]paxos.Record{{Kind: outbox.RecordPromise, Ballot: paxos.Ballot(1000 + i)}},
+				0)
 			op, _ := l.Next(0)
 			if l.Done(0, op.Do(m.disk)); j == 0 && i == 0 {
 				kept = bytes.Clone(op.data)
@@ -186,10 +188,10 @@ func TestFullDisk(t *testing.T) {
 		if !m.log.Health(m.now).LacksSpace {
 			t.Fatalf("seed %d: the full disk is not the cause", seed)
 		}
-		if room := m.log.Room(); room != paxos.LogSize(m.cfg.Largest) {
+		if room := m.log.Room(); room != outbox.LogSize(m.cfg.Largest) {
 			t.Fatalf("seed %d: room for %d bytes", seed, room)
 		}
-		promise := paxos.Record{Kind: paxos.RecordPromise, Ballot: m.state.Promised + 1}
+		promise := paxos.Record{Kind: outbox.RecordPromise, Ballot: m.state.Promised + 1}
 		m.log.Append([]paxos.Record{promise}, m.state.Low)
 		m.settle()
 		if m.log.Written() != m.log.Appended() {
@@ -221,7 +223,7 @@ func TestFullDiskThatCopiesOnWrite(t *testing.T) {
 			m.write()
 		}
 		if s := m.log.Stats(m.now); s.Failed != "" || m.log.Written() != written ||
-			m.log.Room() > paxos.LogSize(m.cfg.Largest) {
+			m.log.Room() > outbox.LogSize(m.cfg.Largest) {
 			t.Fatalf("seed %d: it does not wait: %+v", seed, s)
 		}
 		if seed%3 == 0 {
@@ -248,9 +250,9 @@ func TestJournalOnAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	disk.full = true
-	r := []paxos.Record{{Kind: paxos.RecordAccept, Data: make([]byte, 100)}}
+	r := []paxos.Record{{Kind: outbox.RecordAccept, Data: make([]byte, 100)}}
 	now := int64(createAgainNs)
-	for l.Room() >= paxos.LogSize(100) {
+	for l.Room() >= outbox.LogSize(100) {
 		l.Append(r, 0)
 		for op, ok := l.Next(now); ok; op, ok = l.Next(now) {
 			l.Done(now, op.Do(disk))

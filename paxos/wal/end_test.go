@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // onFiles is a log of version 2 on real files, on a disk whose faults the test chooses.
@@ -281,8 +282,8 @@ func TestResetOutranksUnreadableGroups(t *testing.T) {
 // The last group commit may be whole although only its header can be read.
 func TestUnreadableLastGroupIsNotTorn(t *testing.T) {
 	x := newOnFiles(t)
-	x.Append([]paxos.Record{{Kind: paxos.RecordAccept, Ballot: 1, Data: make([]byte, 2000)},
-		{Kind: paxos.RecordAccept, Ballot: 1, Instance: 1, Data: make([]byte, 1900)}}, 0)
+	x.Append([]paxos.Record{{Kind: outbox.RecordAccept, Ballot: 1, Data: make([]byte, 2000)},
+		{Kind: outbox.RecordAccept, Ballot: 1, Instance: 1, Data: make([]byte, 1900)}}, 0)
 	x.write()
 	x.files.unreadable = map[place]bool{{x.next.at.segment, x.next.at.block - 1}: true}
 	var damage *DamageError

@@ -5,6 +5,8 @@ import (
 
 	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // BlockSize is the unit of all writes.
@@ -37,7 +39,7 @@ const (
 	offMade          = 104
 	offMoreCheck     = 108
 	offMembers       = 112
-	offAmong         = offMembers + paxos.MembershipBytes
+	offAmong         = offMembers + wire.MembershipBytes
 	offIdentity      = offAmong + 8
 	offClock         = offIdentity + 8
 	offTime          = offClock + 8
@@ -183,7 +185,7 @@ func readHeader(b []byte, at place) (h header, ok bool) {
 		version:       le.Uint32(b[offVersion:]),
 		made:          le.Uint32(b[offMade:]),
 	}
-	h.state.Members, _ = paxos.DecodeMembership(b[offMembers:offAmong])
+	h.state.Members, _ = wire.DecodeMembership(b[offMembers:offAmong])
 	ok = h.at == at && h.length <= len(b)-h.bytes()
 	if h.version != version2 {
 		h.previousSequence = h.sequence - 1
@@ -222,11 +224,11 @@ const (
 // nextRecord reads the first record into r, whose Data is a view, and returns the rest. ok is false
 // if it is malformed.
 func nextRecord(b []byte, r *paxos.Record) (rest []byte, ok bool) {
-	if len(b) < paxos.RecordOverhead {
+	if len(b) < outbox.RecordOverhead {
 		return nil, false
 	}
 	n := int(le.Uint32(b[offDataLength:]))
-	size := paxos.LogSize(n)
+	size := outbox.LogSize(n)
 	if size > len(b) {
 		return nil, false
 	}
@@ -234,7 +236,7 @@ func nextRecord(b []byte, r *paxos.Record) (rest []byte, ok bool) {
 		Ballot:      paxos.Ballot(le.Uint64(b[offBallot:])),
 		Incarnation: paxos.Incarnation(le.Uint64(b[offIncarnation:])),
 		Instance:    paxos.Instance(le.Uint64(b[offInstance:])),
-		Data:        b[paxos.RecordOverhead : paxos.RecordOverhead+n : paxos.RecordOverhead+n]}
+		Data:        b[outbox.RecordOverhead : outbox.RecordOverhead+n : outbox.RecordOverhead+n]}
 	isCommit := r.Kind == kindCommit && n%digestSize == 0
 	return b[size:], r.Kind.IsKnown() || r.Kind == kindChosen || isCommit
 }

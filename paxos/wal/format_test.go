@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // FORMAT.md has the offsets of the code.
@@ -33,7 +34,7 @@ func TestFormatPage(t *testing.T) {
 		{"high", offHigh}, {"saved", offSaved}, {"records", headerSize2},
 		{"kind", offKind}, {"zero", offKind + 1}, {"data length", offDataLength},
 		{"instance", offInstance}, {"ballot", offBallot}, {"incarnation", offIncarnation},
-		{"data", paxos.RecordOverhead},
+		{"data", outbox.RecordOverhead},
 		{"end magic", 0}, {"end check", offEndCheck}, {"end log", offEndLog},
 		{"end sequence", offEndSequence}, {"end segment", offEndSegment}, {"doubt", offEndDoubt},
 		{"note check", offNoteCheck}, {"note length", offNoteLength}, {"note log", offNoteLog},
@@ -61,8 +62,8 @@ func TestFormatPage(t *testing.T) {
 			end = 0 // the next table
 		}
 	}
-	for kind, name := range map[paxos.RecordKind]string{paxos.RecordPromise: "promise",
-		paxos.RecordAccept: "accept", paxos.RecordAgain: "again", kindCommit: "commit",
+	for kind, name := range map[paxos.RecordKind]string{outbox.RecordPromise: "promise",
+		outbox.RecordAccept: "accept", outbox.RecordAgain: "again", kindCommit: "commit",
 		kindChosen: "chosen"} {
 		if row := fmt.Sprintf("\n| %d | %s | ", kind, name); !regexp.MustCompile(
 			regexp.QuoteMeta(row)).Match(page) {

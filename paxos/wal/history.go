@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
 )
 
@@ -165,9 +166,9 @@ func (p *replayer) groupCommit(rest []byte) (err error) {
 			err = p.commit(r.Instance, r.Data)
 		case r.Instance < p.from:
 		case r.Kind == kindChosen:
-			r.Kind = paxos.RecordAccept
+			r.Kind = outbox.RecordAccept
 			err = p.each(&r)
-		case r.Kind == paxos.RecordAccept:
+		case r.Kind == outbox.RecordAccept:
 			p.votes[r.Instance] = heldVote{batch: r.Data}
 		}
 	}
@@ -182,7 +183,7 @@ func (p *replayer) commit(i paxos.Instance, digests []byte) error {
 		if !ok || !wire.IsCommitted(v.batch, le.Uint64(digests)) {
 			continue
 		}
-		err := p.each(&paxos.Record{Kind: paxos.RecordAccept, Instance: i, Data: v.batch})
+		err := p.each(&paxos.Record{Kind: outbox.RecordAccept, Instance: i, Data: v.batch})
 		if err != nil {
 			return err
 		}

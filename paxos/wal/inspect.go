@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // Report summarizes a log for operators.
@@ -211,7 +212,7 @@ func (p *Report) read(r *Recovery) error {
 	type content struct{ values, bytes int }
 	held := map[paxos.Instance]content{}
 	err := r.Replay(func(record *paxos.Record) error {
-		if record.Kind == paxos.RecordAccept {
+		if record.Kind == outbox.RecordAccept {
 			held[record.Instance] = content{countValues(record.Data), len(record.Data)}
 		}
 		return nil

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // The quantiles follow the disk within a minute, however many writes came before.
@@ -13,7 +14,7 @@ func TestQuantilesFollowTheDisk(t *testing.T) {
 	now := int64(1e9)
 	write := func(n int, tookNs int64) {
 		for range n {
-			l.Append([]paxos.Record{{Kind: paxos.RecordPromise, Ballot: 1 << 16}}, 0)
+			l.Append([]paxos.Record{{Kind: outbox.RecordPromise, Ballot: 1 << 16}}, 0)
 			op, _ := l.Next(now)
 			now += tookNs
 			l.Done(now, op.Do(disk))
@@ -51,7 +52,7 @@ func TestIsQuick(t *testing.T) {
 		quick  bool
 	}{{50, 100e3, true}, {1, 500e6, true}, {10, 1e6, false}, {50, 100e3, true}} {
 		for range c.writes {
-			l.Append([]paxos.Record{{Kind: paxos.RecordPromise, Ballot: 1 << 16}}, 0)
+			l.Append([]paxos.Record{{Kind: outbox.RecordPromise, Ballot: 1 << 16}}, 0)
 			op, _ := l.Next(now)
 			now += c.tookNs
 			l.Done(now, op.Do(disk))

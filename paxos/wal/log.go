@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/pool"
 	"wirepaxos/paxos/internal/shell/paced"
 )
@@ -39,9 +40,9 @@ const MaxWrites = 4
 
 func (c *Config) check() error {
 	switch {
-	case c.Memory&(c.Memory-1) != 0 || c.Memory < 2*paxos.LogSize(c.Largest):
+	case c.Memory&(c.Memory-1) != 0 || c.Memory < 2*outbox.LogSize(c.Largest):
 		return fmt.Errorf("wal: memory of %d bytes: want a power of two of at least %d, two of the "+
-			"largest values", c.Memory, 2*paxos.LogSize(c.Largest))
+			"largest values", c.Memory, 2*outbox.LogSize(c.Largest))
 	case c.Segment%BlockSize != 0 || c.Segment < 8*max(c.Memory, BlockSize):
 		return fmt.Errorf("wal: segments of %d bytes: want a multiple of %d of at least %d, eight "+
 			"times the memory", c.Segment, BlockSize, 8*max(c.Memory, BlockSize))
@@ -206,7 +207,7 @@ func (l *Log) Append(records []paxos.Record, low paxos.Instance) {
 	for i := range records {
 		r := &records[i]
 		l.putRecord(r.Kind, r)
-		if r.Kind == paxos.RecordMembers {
+		if r.Kind == outbox.RecordMembers {
 			s := new(paxos.LogState)
 			s.TakeMembers(r.Data)
 			l.input.members.Store(s)
@@ -233,7 +234,7 @@ func (l *Log) putRecord(kind paxos.RecordKind, r *paxos.Record) {
 // putHeader begins a record with n bytes of data, and returns the position of the data.
 func (l *Log) putHeader(kind paxos.RecordKind, r *paxos.Record, n int) uint64 {
 	at := l.head
-	l.head += uint64(paxos.LogSize(n))
+	l.head += uint64(outbox.LogSize(n))
 	if l.head > l.taken()+uint64(len(l.ring)) {
 		panic(fmt.Sprintf("wal: no room for %v", r))
 	}
@@ -241,7 +242,7 @@ func (l *Log) putHeader(kind paxos.RecordKind, r *paxos.Record, n int) uint64 {
 	l.put(at+offInstance, uint64(r.Instance))
 	l.put(at+offBallot, uint64(r.Ballot))
 	l.put(at+offIncarnation, uint64(r.Incarnation))
-	return at + paxos.RecordOverhead
+	return at + outbox.RecordOverhead
 }
 
 func (l *Log) mask() uint64 { return uint64(len(l.ring) - 1) }

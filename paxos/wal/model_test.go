@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // smallConfig makes segments of few blocks, so that they are used again all the time.
 func smallConfig(largest int) Config {
-	memory := 1 << bits.Len(uint(2*paxos.LogSize(largest)))
+	memory := 1 << bits.Len(uint(2*outbox.LogSize(largest)))
 	return Config{Identity: Identity{Cluster: 7, Group: 1, Node: 2}, Largest: largest,
 		Memory: memory, Segment: 8 * max(memory, BlockSize),
 		Draw: func() uint64 { return 0xabcdef }}
@@ -66,13 +68,13 @@ func (s *state) apply(r *paxos.Record) {
 		s.Promised, s.PromisedTo = r.Ballot, r.Incarnation
 	}
 	switch r.Kind {
-	case paxos.RecordMembers:
+	case outbox.RecordMembers:
 		s.TakeMembers(r.Data)
-	case paxos.RecordClock:
+	case outbox.RecordClock:
 		s.Clock, s.Time = paxos.Ballot(le.Uint64(r.Data)), paxos.Time(le.Uint64(r.Data[8:]))
-	case paxos.RecordAccept:
+	case outbox.RecordAccept:
 		s.held[r.Instance] = *r
-	case paxos.RecordAgain:
+	case outbox.RecordAgain:
 		old := s.held[r.Instance]
 		old.Ballot = r.Ballot
 		s.held[r.Instance] = old
@@ -124,7 +126,7 @@ func (m *model) step() {
 	}
 	for len(m.rewrite) > 0 && m.random.IntN(4) > 0 {
 		r := m.state.held[m.rewrite[0]]
-		if r.Kind = paxos.RecordAccept; r.Instance >= m.state.Low && !m.add(&r) {
+		if r.Kind = outbox.RecordAccept; r.Instance >= m.state.Low && !m.add(&r) {
 			break
 		}
 		m.rewrite = m.rewrite[1:]
@@ -147,7 +149,7 @@ func (m *model) step() {
 
 // change is a random promise or vote.
 func (m *model) change() {
-	r := paxos.Record{Kind: paxos.RecordAccept, Ballot: max(1, m.state.Promised),
+	r := paxos.Record{Kind: outbox.RecordAccept, Ballot: max(1, m.state.Promised),
 		Incarnation: m.state.PromisedTo,
 		Instance:    m.state.Low + paxos.Instance(m.random.IntN(modelWindow))}
 	if m.random.IntN(10) == 0 {
@@ -156,16 +158,16 @@ func (m *model) change() {
 	_, isHeld := m.state.held[r.Instance]
 	switch {
 	case m.random.IntN(10) == 0:
-		r.Kind, r.Instance = paxos.RecordPromise, 0
+		r.Kind, r.Instance = outbox.RecordPromise, 0
 	case m.random.IntN(40) == 0:
-		r.Kind = paxos.RecordMembers
+		r.Kind = outbox.RecordMembers
 		r.Instance = 0
 		r.Data = m.membership()
 	case m.random.IntN(20) == 0:
-		r.Kind, r.Instance = paxos.RecordClock, 0
+		r.Kind, r.Instance = outbox.RecordClock, 0
 		r.Data = le.AppendUint64(le.AppendUint64(nil, m.random.Uint64()), m.random.Uint64())
 	case isHeld && m.random.IntN(2) == 0:
-		r.Kind = paxos.RecordAgain
+		r.Kind = outbox.RecordAgain
 	default:
 		r.Data = make([]byte, m.random.IntN(m.cfg.Largest+1))
 		for i := range r.Data {
@@ -181,7 +183,7 @@ func (m *model) membership() []byte {
 	for id := range paxos.NodeID(1 + m.random.IntN(paxos.MaxAcceptors)) {
 		members.Acceptors = append(members.Acceptors, id+1)
 	}
-	b := make([]byte, 16+paxos.MembershipBytes)
+	b := make([]byte, 16+wire.MembershipBytes)
 	first := members.FirstMembership()
 	end := 8 + first.Encode(b[8:])
 	b[0], b[end] = byte(m.random.Uint32()), byte(m.random.Uint32())
@@ -191,10 +193,10 @@ func (m *model) membership() []byte {
 // add adds a record to the step if there is room. As an acceptor does, it leaves a reserve to
 // promises and to the instance at the low watermark.
 func (m *model) add(r *paxos.Record) bool {
-	size := paxos.LogSize(len(r.Data))
+	size := outbox.LogSize(len(r.Data))
 	reserve := 0
 	if r.Kind.IsVote() && r.Instance != m.state.Low {
-		reserve = paxos.LogSize(m.cfg.Largest)
+		reserve = outbox.LogSize(m.cfg.Largest)
 	}
 	if size+reserve > m.room {
 		return false
@@ -308,10 +310,10 @@ func (m *model) crash() {
 		if r.Instance >= found.Low+modelWindow {
 			m.t.Errorf("instance %d, the low watermark is %d", r.Instance, found.Low)
 		}
-		if _, ok := found.held[r.Instance]; !ok && r.Kind == paxos.RecordAgain {
+		if _, ok := found.held[r.Instance]; !ok && r.Kind == outbox.RecordAgain {
 			m.t.Errorf("%v, and no value before it", r)
 		}
-		if kept := *r; r.Kind != paxos.RecordMembers {
+		if kept := *r; r.Kind != outbox.RecordMembers {
 			kept.Data = bytes.Clone(r.Data)
 			found.apply(&kept)
 		}
@@ -361,7 +363,7 @@ func (m *model) check(found *state) {
 func (m *model) knows(found *state, n int) bool {
 	had := m.start.clone()
 	for i := 0; ; i++ {
-		isNext := i < len(m.history) && m.history[i].Kind == paxos.RecordMembers
+		isNext := i < len(m.history) && m.history[i].Kind == outbox.RecordMembers
 		if (isNext || i == len(m.history)) && i >= n && had.Seat == found.Seat &&
 			had.Identity == found.Identity && had.Members == found.Members &&
 			(!isNext || found.Low <= m.history[i].was) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // pass lets the writer work for some time, and returns the number of its operations.
@@ -137,7 +138,7 @@ func TestRolledBackOutlastsRestarts(t *testing.T) {
 	x.stalls = func() { // the loop runs while the writer looks for work
 		x.stalls = nil
 		x.MarkRolledBack()
-		x.Append([]paxos.Record{{Kind: paxos.RecordPromise, Ballot: 2}}, 0)
+		x.Append([]paxos.Record{{Kind: outbox.RecordPromise, Ballot: 2}}, 0)
 	}
 	for op, ok := x.Next(x.now); ok; op, ok = x.Next(x.now) {
 		x.Done(x.now, op.Do(x.files))

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/shell/remedy"
 )
 
@@ -395,7 +396,7 @@ func (r *Recovery) replay(groupCommits []groupCommit, each func(*paxos.Record) e
 				continue
 			}
 			// The record refers to a value that was compacted away. Its rewritten copy follows.
-			if record.Kind == paxos.RecordAgain && !held[record.Instance] {
+			if record.Kind == outbox.RecordAgain && !held[record.Instance] {
 				continue
 			}
 			held[record.Instance] = true

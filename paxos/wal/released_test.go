@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // released opens what a build before 0.1.0 wrote.
@@ -47,7 +49,7 @@ var three = paxos.Members{Acceptors: []paxos.NodeID{1, 2, 3}, Proposers: []paxos
 
 func TestReleasedLog(t *testing.T) {
 	r := recoverReleased(t, "log-1")
-	ballot, incarnation := paxos.MakeBallot(1, 3), paxos.Incarnation(0xaf67cb45760d8770)
+	ballot, incarnation := wire.MakeBallot(1, 3), paxos.Incarnation(0xaf67cb45760d8770)
 	want := paxos.LogState{Promised: ballot, PromisedTo: incarnation, Low: 6, Seat: 1,
 		Identity: 0x3b0d482f94d5fd9a, Among: 1406731734267781537, Members: three.FirstMembership(),
 		Clock: ballot, Time: 1545338623}
@@ -56,7 +58,7 @@ func TestReleasedLog(t *testing.T) {
 	}
 	next := paxos.Instance(6)
 	if err := r.Replay(func(a *paxos.Record) error {
-		if a.Kind != paxos.RecordAccept || a.Instance != next || a.Ballot != ballot ||
+		if a.Kind != outbox.RecordAccept || a.Instance != next || a.Ballot != ballot ||
 			a.Incarnation != incarnation || countValues(a.Data) != 9 {
 			t.Errorf("%v of %x, %d values; want instance %d", a, a.Incarnation, countValues(a.Data),
 				next)
@@ -86,7 +88,7 @@ func checkDelivered(t *testing.T, l *paxos.Learner, below paxos.Instance, values
 }
 
 func TestReleasedJournal(t *testing.T) {
-	l, out := newLearner(), paxos.NewOutboxOf(0, 0)
+	l, out := newLearner(), outbox.NewOutboxOf(0, 0)
 	if err := recoverReleased(t, "learner.log-1").Replay(func(r *paxos.Record) error {
 		l.Redeliver(r, out)
 		return nil

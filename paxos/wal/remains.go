@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // This file reads segments that no start can use, for disaster recovery. They may be of several
@@ -121,7 +122,7 @@ func (r *Remains) Accepts(each func(*paxos.Record) error) error {
 			for rest, ok := h.records(blocks); ok && err == nil && len(rest) > 0; {
 				var record paxos.Record
 				rest, ok = nextRecord(rest, &record)
-				if ok && record.Kind == paxos.RecordAccept && record.Instance >= r.low {
+				if ok && record.Kind == outbox.RecordAccept && record.Instance >= r.low {
 					err = each(&record)
 				}
 			}

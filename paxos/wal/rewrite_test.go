@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // The writer may stall while it reads what the loop has published. If the acceptor trims all that
@@ -18,7 +19,7 @@ func TestEmptyRewriteWhileTheWriterStalls(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		promise := []paxos.Record{{Kind: paxos.RecordPromise, Ballot: 1 << 16}}
+		promise := []paxos.Record{{Kind: outbox.RecordPromise, Ballot: 1 << 16}}
 		for i := range paxos.Instance(votes) {
 			l.Append(vote(i, make([]byte, 900)), 0)
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 func TestScrubOfAReplacedCheckpoint(t *testing.T) {
@@ -62,7 +63,7 @@ func TestRenewUnderLoad(t *testing.T) {
 	d.remove("n.log-1")
 	d.remove("n.log-2")
 	d.must(w.Renew([]int{1, 2}, func(bool, bool) error {
-		awaitRoom(t, l, w, paxos.LogSize(100))
+		awaitRoom(t, l, w, outbox.LogSize(100))
 		l.Append(vote(i, textOf(i)), max(i, 3)-3)
 		if i++; i == math.MaxUint16 {
 			return errors.New("it does not end")

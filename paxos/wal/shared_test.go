@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // learnerModel is a learner beside the acceptor of a model. It delivers what the acceptor holds, or
@@ -51,7 +52,7 @@ func (l *learnerModel) step() {
 				l.chosen[l.next] = append([]byte{}, vote.Data...)
 			}
 		}
-		if room -= paxos.LogSize(len(l.chosen[l.next])); room < 0 {
+		if room -= outbox.LogSize(len(l.chosen[l.next])); room < 0 {
 			break
 		}
 		records = append(records, paxos.Record{Instance: l.next, Data: l.chosen[l.next]})
@@ -141,7 +142,7 @@ func batchOf(i paxos.Instance) []byte { return fmt.Appendf(nil, "<the batch of i
 
 // accept writes a vote.
 func (x *shared) accept(i paxos.Instance, batch []byte, low paxos.Instance) {
-	x.Append([]paxos.Record{{Kind: paxos.RecordAccept, Ballot: 1, Instance: i, Data: batch}}, low)
+	x.Append([]paxos.Record{{Kind: outbox.RecordAccept, Ballot: 1, Instance: i, Data: batch}}, low)
 	x.write()
 }
 

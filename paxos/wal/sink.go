@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // Sink writes records to a new log and waits for the disk: for a program that has no loop.
@@ -21,7 +22,7 @@ func NewSink(s Store, c Config) (*Sink, error) {
 
 // Add adds a record. It may be on disk only after Close.
 func (s *Sink) Add(r *paxos.Record) error {
-	if s.log.Room() < paxos.LogSize(len(r.Data)) {
+	if s.log.Room() < outbox.LogSize(len(r.Data)) {
 		if err := s.Close(); err != nil {
 			return err
 		}

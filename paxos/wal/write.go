@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/internal/offheap"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/shell/paced"
 )
 
@@ -308,7 +309,7 @@ func (l *Log) publish() {
 	l.usage.onDisk.Store(int64(len(l.live)+len(l.kept)+len(l.free)) * int64(l.cfg.Segment))
 	maxBytes, full := l.cfg.Memory, l.meter.stats.Full != ""
 	if full && l.cfg.PauseNs == 0 && (l.starved() || l.blockedUntil() != 0) {
-		maxBytes = paxos.LogSize(l.cfg.Largest)
+		maxBytes = outbox.LogSize(l.cfg.Largest)
 	}
 	l.usage.maxBytes.Store(int64(maxBytes))
 	l.usage.refuses.Store(full || l.Paused())
@@ -343,11 +344,11 @@ func (l *Log) pauses() bool {
 }
 
 // sizeAt returns the size of the record at a position.
-func (l *Log) sizeAt(at uint64) int { return paxos.LogSize(int(l.get(at+offKind) >> 32)) }
+func (l *Log) sizeAt(at uint64) int { return outbox.LogSize(int(l.get(at+offKind) >> 32)) }
 
 // largestWrite returns how many bytes a group commit has at most: see compose.
 func (l *Log) largestWrite() int {
-	return roundUp(headerSize2 + len(l.ring)/2 + paxos.LogSize(l.cfg.Largest))
+	return roundUp(headerSize2 + len(l.ring)/2 + outbox.LogSize(l.cfg.Largest))
 }
 
 // useHugePages makes the log compose its group commits in physically contiguous memory. O_DIRECT
@@ -378,9 +379,9 @@ func (l *Log) compose(appended uint64) {
 			h.state.PromisedTo = paxos.Incarnation(l.get(end + offIncarnation))
 		}
 		word := l.get(end + offKind)
-		if paxos.RecordKind(word) == paxos.RecordClock {
-			h.state.Clock = paxos.Ballot(l.get(end + paxos.RecordOverhead))
-			h.state.Time = paxos.Time(l.get(end + paxos.RecordOverhead + 8))
+		if paxos.RecordKind(word) == outbox.RecordClock {
+			h.state.Clock = paxos.Ballot(l.get(end + outbox.RecordOverhead))
+			h.state.Time = paxos.Time(l.get(end + outbox.RecordOverhead + 8))
 		}
 		w.adds.add(paxos.RecordKind(word), paxos.Instance(l.get(end+offInstance)), int(word>>32))
 		end += uint64(l.sizeAt(end))

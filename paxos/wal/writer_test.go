@@ -17,6 +17,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/offheap"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // largeConfig has production sizes.
@@ -25,7 +26,7 @@ var largeConfig = Config{Identity: Identity{Cluster: 7, Group: 1, Node: 2}, Larg
 
 // vote is the acceptance of n bytes in an instance.
 func vote(i paxos.Instance, data []byte) []paxos.Record {
-	return []paxos.Record{{Kind: paxos.RecordAccept, Ballot: 1<<16 | 1, Instance: i, Data: data}}
+	return []paxos.Record{{Kind: outbox.RecordAccept, Ballot: 1<<16 | 1, Instance: i, Data: data}}
 }
 
 // Loop and writer may run at once. Each group commit has a low watermark of which all its instances
@@ -64,7 +65,7 @@ func TestWriterUsesHugePages(t *testing.T) {
 // sleeps, so that the writer has a core on a busy machine.
 func awaitRoom(t *testing.T, l *Log, w *Writer, n int) {
 	t.Helper()
-	for l.Room() < paxos.LogSize(n) {
+	for l.Room() < outbox.LogSize(n) {
 		if w.Wake(); l.usage.maxBytes.Load() == 0 {
 			t.Fatalf("%+v", l.Stats(dataplane.Now()))
 		}
@@ -225,7 +226,7 @@ func TestRewrite(t *testing.T) {
 	write()
 	for l.next.at != (place{segment: 2, block: 7}) {
 		if l.Appended() == l.Written() {
-			l.Append([]paxos.Record{{Kind: paxos.RecordPromise, Ballot: 1 << 16}}, 0)
+			l.Append([]paxos.Record{{Kind: outbox.RecordPromise, Ballot: 1 << 16}}, 0)
 		}
 		write()
 	}
@@ -249,7 +250,7 @@ func TestRewrite(t *testing.T) {
 		}
 		l.WantsRewrite()
 		if l.Appended() == l.Written() {
-			l.Append([]paxos.Record{{Kind: paxos.RecordPromise, Ballot: 1 << 16}}, 0)
+			l.Append([]paxos.Record{{Kind: outbox.RecordPromise, Ballot: 1 << 16}}, 0)
 		}
 	}
 }

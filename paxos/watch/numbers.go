@@ -13,6 +13,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A status has some two hundred metrics, and each part of the protocol adds some. So their names
@@ -80,7 +82,7 @@ var (
 // numbers returns all metrics of a status.
 func numbers(s *control.Status, common labels) []number {
 	whole := *s
-	whole.Dropped = withZeros(s.Dropped, paxos.DropNone+1, paxos.NumDrops)
+	whole.Dropped = withZeros(s.Dropped, paxos.DropNone+1, wire.NumDrops)
 	whole.Callers = map[string]int{}
 	for _, line := range s.Keys {
 		whole.Callers[line] = s.Callers[line]
@@ -88,7 +90,7 @@ func numbers(s *control.Status, common labels) []number {
 	whole.Proposers = slices.Clone(s.Proposers)
 	for i := range whole.Proposers {
 		p := &whole.Proposers[i]
-		p.Causes = withZeros(p.Causes, paxos.CauseNone+1, paxos.AllCauses)
+		p.Causes = withZeros(p.Causes, outbox.CauseNone+1, outbox.AllCauses)
 	}
 	w := walk{}
 	w.fields(reflect.ValueOf(whole), number{labels: common})

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Server is a replica in the bootstrap server list.
@@ -29,8 +30,8 @@ type Charter struct {
 	Settings []string // "key=value", without blanks
 	Servers  []Server // by id; with a roster: its replicas, the founders, and the node itself
 
-	Roster paxos.Roster // the latest that the node knows, without goals
-	Origin Origin       // zero until the cluster has begun
+	Roster wire.Roster // the latest that the node knows, without goals
+	Origin Origin      // zero until the cluster has begun
 }
 
 // Status is a server's bootstrap state, which it reports to peers and keeps on disk.

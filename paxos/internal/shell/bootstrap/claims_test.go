@@ -11,7 +11,7 @@ import (
 // memberOf returns the answer of node id in a cluster that "a" founded alone, and that has grown to
 // these addresses.
 func memberOf(cluster uint64, id uint16, l Leadership, addresses ...string) Status {
-	roster := paxos.Roster{Version: 5}
+	roster := wire.Roster{Version: 5}
 	for i, a := range addresses {
 		roster = roster.With(wire.Replica{Node: paxos.NodeID(i + 1), Since: 1, Address: a})
 	}

@@ -116,7 +116,7 @@ func (r *Run) handle(now paxos.Time, f *dataplane.Frame) error {
 		from := r.roamer.Source(f)
 		mayClaim := fromMember || unlisted && h.Answer && h.Index == Unlisted
 		if from.IP.IsValid() && (!mayClaim || IsPublic(from)) {
-			drop = cmp.Or(drop, paxos.DropSource)
+			drop = cmp.Or(drop, wire.DropSource)
 		}
 	}
 	switch {
@@ -124,7 +124,7 @@ func (r *Run) handle(now paxos.Time, f *dataplane.Frame) error {
 		r.refused = cmp.Or(r.refused, drop)
 		// This node may be a member that has lost its key with its disk. It cannot believe the
 		// cluster that asks, but must not found another.
-		if fromMember && drop != paxos.DropGroup {
+		if fromMember && drop != wire.DropGroup {
 			r.listenFor, r.doubted = now-r.began+listenLong, r.roamer.Source(f)
 		}
 	case !h.Answer && !fromMember && translated >= 0 && now >= r.detours[translated].askAt:
@@ -134,7 +134,7 @@ func (r *Run) handle(now paxos.Time, f *dataplane.Frame) error {
 	case h.Owner == r.owner: // a replica ignores replies under a client's key
 		answer, err := Parse(text)
 		if err != nil {
-			r.refused = cmp.Or(r.refused, paxos.DropMessage)
+			r.refused = cmp.Or(r.refused, wire.DropMessage)
 			return nil
 		}
 		if translated == int(h.Index) &&

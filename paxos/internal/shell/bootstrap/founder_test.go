@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -264,11 +265,11 @@ func TestFrames(t *testing.T) {
 		{guard(key), guard(other, key), 0, paxos.DropNone},
 		{guard(key.ForClient(54)), guard(key), 54, paxos.DropNone},
 		{guard(seal.Plain, key), guard(key, seal.Plain), 0, paxos.DropNone},
-		{guard(key.ForClient(54)), guard(key), 0, paxos.DropPlain},
-		{guard(other), guard(key), 0, paxos.DropSeal},
-		{nil, guard(key), 0, paxos.DropPlain},
-		{guard(key), nil, 0, paxos.DropCheck},
-		{nil, nil, paxos.MaxNodes, paxos.DropSender},
+		{guard(key.ForClient(54)), guard(key), 0, wire.DropPlain},
+		{guard(other), guard(key), 0, wire.DropSeal},
+		{nil, guard(key), 0, wire.DropPlain},
+		{guard(key), nil, 0, wire.DropCheck},
+		{nil, nil, paxos.MaxNodes, wire.DropSender},
 	} {
 		h := Header{Nonce: 5, Index: 2, Owner: c.owner, Group: 1, From: 1, To: 3}.Reply()
 		frame := Write(make([]byte, FrameSize), h, []byte("status"), c.from)
@@ -290,7 +291,7 @@ func TestFrames(t *testing.T) {
 func TestShortQuestionIsDropped(t *testing.T) {
 	frame := Write(make([]byte, FrameSize), Header{Answer: true, Group: 1}, nil, nil)
 	frame[offAnswer] = 0
-	if _, _, drop := Read(frame, 1, nil); drop != paxos.DropShort {
+	if _, _, drop := Read(frame, 1, nil); drop != wire.DropShort {
 		t.Errorf("drop %v", drop)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -69,7 +70,7 @@ func (h Header) Reply() Header {
 // Is reports whether bytes claim to be a bootstrap frame.
 func Is(frame []byte) bool {
 	return len(frame) >= paxos.FrameHeaderSize && frame[offKind] == FrameKind &&
-		le.Uint16(frame) == paxos.Magic && frame[2] == paxos.Version
+		le.Uint16(frame) == wire.Magic && frame[2] == wire.Version
 }
 
 // Write writes a frame into buf, which has a capacity of FrameSize, and returns it. A request has
@@ -110,11 +111,11 @@ func Read(frame []byte, group paxos.Group, g *seal.Guard) (Header, []byte, paxos
 	end := paxos.FrameHeaderSize + int(le.Uint16(frame[offLength:]))
 	switch {
 	case h.Group != group:
-		return h, nil, paxos.DropGroup
+		return h, nil, wire.DropGroup
 	case end > len(frame), !h.Answer && end != FrameSize:
-		return h, nil, paxos.DropShort
+		return h, nil, wire.DropShort
 	case h.Owner >= paxos.MaxNodes:
-		return h, nil, paxos.DropSender
+		return h, nil, wire.DropSender
 	}
 	check, covered := frame[offCheck:offCovered], frame[offCovered:end]
 	plain := le.Uint64(check) == uint64(crc32c.Update(0, covered)) && le.Uint64(check[8:]) == 0

@@ -15,7 +15,7 @@ import (
 // 0 it has no origin, as under release 0.5.0.
 func foundedAt(t *testing.T, born uint64, addresses ...string) Status {
 	var all []*Founder
-	roster := paxos.Roster{Version: 1}
+	roster := wire.Roster{Version: 1}
 	for i, a := range addresses {
 		f := listening(t, a, addresses...)
 		if born != 0 {
@@ -31,7 +31,7 @@ func foundedAt(t *testing.T, born uint64, addresses ...string) Status {
 }
 
 // changed returns the status after a change of the roster.
-func (s Status) changed(r paxos.Roster) Status {
+func (s Status) changed(r wire.Roster) Status {
 	r.Version++
 	return s.Adopt(r)
 }
@@ -65,7 +65,7 @@ func (s Status) at(id uint16, l Leadership) Status {
 func (s Status) recovered(born uint64) Status {
 	s.Origin = s.OriginOfRecovery(s.Cluster, born)
 	s.Cluster, s.Settings = rand.Uint64(), []string{fmt.Sprint("first=", s.first()+100)}
-	r := paxos.Roster{Version: 1}
+	r := wire.Roster{Version: 1}
 	for _, e := range s.Roster.Replicas {
 		r = r.With(wire.Replica{Node: e.Node, Since: 1, Address: e.Address})
 	}
@@ -205,7 +205,7 @@ func TestEmptyNodeKnowsItsCluster(t *testing.T) {
 func TestEmptyNodeJoinsNoNewNeighbour(t *testing.T) {
 	own := foundedAt(t, 10, "x", "b", "c").grown("d").at(4, Leaderless).moved(1, "a")
 	second := foundedAt(t, 20, "x", "b", "c")
-	second.Roster = paxos.Roster{}
+	second.Roster = wire.Roster{}
 	f := listening(t, "a", "a", "b", "c", "d")
 	f.Roams = true
 	f.Take(1, f.Nonce(), second.at(2, Led))

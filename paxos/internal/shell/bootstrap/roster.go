@@ -87,7 +87,7 @@ func placeholder(id uint16) string { return fmt.Sprint("-", id) }
 // Adopt returns the status with a later roster. The node keeps its own address. If the roster does
 // not have this node, the result has none with its id or its address, so that Lists is false of it
 // from then on (G5). A client has ID 0.
-func (s Status) Adopt(r paxos.Roster) Status {
+func (s Status) Adopt(r wire.Roster) Status {
 	own, id := s.Node(s.ID), paxos.NodeID(s.ID)
 	switch e := r.Of(id); {
 	case s.ID == 0:
@@ -98,7 +98,7 @@ func (s Status) Adopt(r paxos.Roster) Status {
 		r = r.Without(id).Without(r.At(own.Address).Node)
 	}
 	before := s.Charter
-	s.Roster, s.Servers = paxos.Roster{Version: r.Version}, nil
+	s.Roster, s.Servers = wire.Roster{Version: r.Version}, nil
 	for _, e := range r.Replicas {
 		s.Roster.Replicas = append(s.Roster.Replicas,
 			wire.Replica{Node: e.Node, Since: e.Since, Address: e.Address})

@@ -6,13 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/wire"
 )
 
 // rosterOf reads replicas as "ID:SINCE:ADDRESS".
-func rosterOf(version uint32, replicas ...string) paxos.Roster {
-	r := paxos.Roster{Version: version}
+func rosterOf(version uint32, replicas ...string) wire.Roster {
+	r := wire.Roster{Version: version}
 	for _, text := range replicas {
 		var e wire.Replica
 		_, _ = fmt.Sscanf(text, "%d:%d:%s", &e.Node, &e.Since, &e.Address)
@@ -33,7 +32,7 @@ func founded(t *testing.T) Status {
 func TestAdopt(t *testing.T) {
 	first, long := founded(t), strings.Repeat("x", 200)
 	for name, c := range map[string]struct {
-		roster paxos.Roster
+		roster wire.Roster
 		member bool
 	}{
 		"it grew":              {rosterOf(2, "1:1:a", "2:1:b", "3:1:c", "4:2:d"), true},

@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -81,7 +82,7 @@ func (r *Run) Waits() string {
 			r.doubted)
 	}
 	switch {
-	case r.refused == paxos.DropSource:
+	case r.refused == wire.DropSource:
 		text += "; " + dropped + ": without a key, list a running member in --peers"
 	case r.refused != paxos.DropNone:
 		text += "; " + dropped + ": give all nodes the same key and release"

@@ -51,7 +51,7 @@ func (p *port) TxBurst(frames []dataplane.Frame) int {
 
 // grown returns the status of a node in a cluster that 10.0.0.1 founded alone, and that has three.
 func grown(id uint16) Status {
-	roster := paxos.Roster{Version: 5}
+	roster := wire.Roster{Version: 5}
 	for n := range paxos.NodeID(3) {
 		roster = roster.With(wire.Replica{Node: n + 1, Since: 1,
 			Address: fmt.Sprintf("10.0.0.%d:7471", n+1)})
@@ -129,7 +129,7 @@ func TestListensBeforeItFounds(t *testing.T) {
 	var w paxos.FrameWriter
 	heartbeat := make([]byte, FrameSize)
 	w.Start(heartbeat, paxos.FrameHeader{Cluster: 77, Group: 1, Sender: 2, Destination: 1})
-	w.Append(&paxos.Message{Kind: paxos.KindPath})
+	w.Append(&paxos.Message{Kind: wire.KindPath})
 	heartbeat = heartbeat[:w.Finish()]
 	for want, frames := range map[paxos.Time][][]byte{listenAlone: nil, listenLong: {heartbeat}} {
 		r, p, now := firstNode(t, Config{}), &port{}, paxos.Time(1)

@@ -36,6 +36,7 @@ import (
 
 	"wirepaxos/internal/aesgcm"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -135,14 +136,14 @@ var le = binary.LittleEndian
 
 // Is reports whether bytes claim to be a call frame.
 func Is(frame []byte) bool {
-	return len(frame) >= overhead && frame[3] == FrameKind && le.Uint16(frame) == paxos.Magic &&
-		frame[2] == paxos.Version
+	return len(frame) >= overhead && frame[3] == FrameKind && le.Uint16(frame) == wire.Magic &&
+		frame[2] == wire.Version
 }
 
 // put writes the header to the start of a frame. The frame has its body, and no tag yet.
 func (h *header) put(frame []byte) {
-	b := le.AppendUint16(frame[:0], paxos.Magic)
-	b = le.AppendUint16(append(b, paxos.Version, FrameKind, h.kind, byte(h.Flags)), h.Limit)
+	b := le.AppendUint16(frame[:0], wire.Magic)
+	b = le.AppendUint16(append(b, wire.Version, FrameKind, h.kind, byte(h.Flags)), h.Limit)
 	for _, n := range [...]uint64{h.caller, h.serial, h.cluster, h.cookie, h.number,
 		uint64(h.Delivered)} {
 		b = le.AppendUint64(b, n)
@@ -246,11 +247,11 @@ func (c *connection) seal(frame []byte, h *header) []byte {
 // open decrypts the body of a frame into buf. It accepts each number once.
 func (c *connection) open(buf, frame []byte, h *header) ([]byte, paxos.Drop) {
 	if h.number <= c.top && (c.top-h.number >= 64 || c.seen>>(c.top-h.number)&1 != 0) {
-		return nil, paxos.DropReplay
+		return nil, wire.DropReplay
 	}
 	body, err := c.aead.Open(buf[:0], c.nonceOf(h), frame[headerSize:], frame[:headerSize])
 	if err != nil {
-		return nil, paxos.DropSeal
+		return nil, wire.DropSeal
 	}
 	if h.number > c.top {
 		c.seen, c.top = c.seen<<(h.number-c.top), h.number

@@ -7,6 +7,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -133,13 +134,13 @@ func (s *Server) Receive(now paxos.Time, frame []byte, from dataplane.Addr) (val
 	kind := slices.Index(typeOfKind[:], h.kind)
 	switch {
 	case frame == nil:
-		return nil, 0, paxos.DropShort
+		return nil, 0, wire.DropShort
 	case h.kind == typeHello:
 		return nil, 0, s.welcome(frame, &h, from)
 	case h.group != s.group:
-		return nil, 0, paxos.DropGroup
+		return nil, 0, wire.DropGroup
 	case kind < 0 && h.kind != typeMembers && h.kind != typeParts && h.kind != typeFollow:
-		return nil, 0, paxos.DropFrameKind
+		return nil, 0, wire.DropFrameKind
 	}
 	c, value, drop := s.open(frame, &h, from)
 	if drop != paxos.DropNone {
@@ -159,7 +160,7 @@ func (s *Server) Receive(now paxos.Time, frame []byte, from dataplane.Addr) (val
 		return nil, 0, s.follow(c, value)
 	}
 	if len(value) > 0 && (!Valid(value) || HeadOf(value).Caller != c.caller) {
-		return nil, 0, paxos.DropMessage
+		return nil, 0, wire.DropMessage
 	}
 	if len(value) > 0 {
 		oldest := HeadOf(value).Oldest
@@ -232,7 +233,7 @@ func (s *Server) open(frame []byte, h *header, from dataplane.Addr) (*served, []
 	isSuperseded := c != nil && h.serial <= c.serial
 	if h.serial <= s.revoked || isSuperseded || h.cluster != s.cluster ||
 		h.cookie != s.cookie(&h.ticket, from) {
-		return nil, nil, paxos.DropDestination
+		return nil, nil, wire.DropDestination
 	}
 	return s.accept(frame, h)
 }
@@ -266,9 +267,9 @@ func (s *Server) welcome(frame []byte, h *header, from dataplane.Addr) paxos.Dro
 		peer: h.peer}).put(refusal[:headerSize])
 	s.host.Send(from, refusal)
 	if h.group != s.group {
-		return paxos.DropGroup
+		return wire.DropGroup
 	}
-	return paxos.DropSeal
+	return wire.DropSeal
 }
 
 // cookie binds a ticket to an address and to this start of the replica.
@@ -296,7 +297,7 @@ func (s *Server) accept(frame []byte, h *header) (*served, []byte, paxos.Drop) {
 		c.connection = fresh
 		return c, value, drop
 	}
-	return nil, nil, paxos.DropSeal
+	return nil, nil, wire.DropSeal
 }
 
 // vacancy returns the place for a connection. It evicts one that was not used recently if it must.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A Server's side of followers. It sends each one the events behind its cursor as they come, as far
@@ -64,7 +65,7 @@ func (s *Server) ServeEvents(e Events) { s.feeds.events = e }
 func (s *Server) follow(c *served, body []byte) paxos.Drop {
 	h, _, ok := parseFollow(body)
 	if !ok {
-		return paxos.DropMessage
+		return wire.DropMessage
 	}
 	key := feedKey{c.caller, h.follower}
 	f := s.feeds.byKey[key]

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A Server's side of long results and long queries. It answers each request at once, and has no
@@ -139,7 +140,7 @@ func (s *Server) exchange(c *served, value []byte) paxos.Drop {
 			budget--
 			s.get(c, sequence, int(le.Uint32(data[1:])))
 		case data[0] != recordPut || !s.put(c, sequence, data):
-			return paxos.DropMessage
+			return wire.DropMessage
 		}
 	}
 	return paxos.DropNone

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -282,7 +282,7 @@ func TestCallerSpeaksForItself(t *testing.T) {
 	c := r.callers[0]
 	c.send(0, typeCalls, 0, (&Head{Caller: r.callers[1].id, Oldest: 5}).append(c.out[:headerSize]))
 	_, _, drop := r.replicas[0].Receive(r.now, r.flying[0].data, addressOf(0))
-	if drop != paxos.DropMessage {
+	if drop != wire.DropMessage {
 		t.Errorf("the frame was dropped for %v", drop)
 	}
 }

@@ -1,6 +1,9 @@
 package call
 
-import "wirepaxos/paxos"
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
+)
 
 const (
 	// ValueKind is the first byte of a value with calls. Package replica has the lower ones.
@@ -53,7 +56,7 @@ func HeadOf(value []byte) Head {
 // Valid reports whether a value is a head and whole records. It takes any bytes.
 func Valid(value []byte) bool {
 	if len(value) < HeadSize || len(value) > MaxValue || value[0] != ValueKind ||
-		HeadOf(value).Oldest > paxos.MaxSequence || HeadOf(value).Answerer >= paxos.MaxNodes {
+		HeadOf(value).Oldest > wire.MaxSequence || HeadOf(value).Answerer >= paxos.MaxNodes {
 		return false
 	}
 	for rest := value[HeadSize:]; len(rest) > 0; _, rest = Cut(rest) {

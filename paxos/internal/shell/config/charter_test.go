@@ -3,7 +3,6 @@ package config
 import (
 	"testing"
 
-	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
@@ -21,7 +20,7 @@ func TestPortsOfGroupsOverlap(t *testing.T) {
 		Charter: bootstrap.Charter{Cluster: 9,
 			Settings: list.Settings,
 			Servers:  []bootstrap.Server{{ID: 1, Identity: 7, Address: "a:7000"}}}}
-	s = s.Adopt(paxos.Roster{Version: 3, Replicas: []wire.Replica{
+	s = s.Adopt(wire.Roster{Version: 3, Replicas: []wire.Replica{
 		{Node: 1, Since: 1, Address: "a:7000"}, {Node: 2, Since: 3, Address: "b:7001"},
 		{Node: 3, Since: 2, Address: "b:7000"}, {Node: 4, Since: 3, Address: "no!address"}}})
 	f, err := Complete(given, list, s)

@@ -7,6 +7,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/wal"
 )
@@ -28,7 +29,7 @@ type Sizes struct {
 
 // DefaultSizes returns the sizes for a process.
 func DefaultSizes() Sizes {
-	return Sizes{Inbox: 1 << 13, Outbox: paxos.OutboxSize, Arena: paxos.ArenaSize, Queue: 1 << 22,
+	return Sizes{Inbox: 1 << 13, Outbox: outbox.OutboxSize, Arena: paxos.ArenaSize, Queue: 1 << 22,
 		ProposerBytes: 1 << 23, Rounds: 1 << 12, LogMemory: 1 << 21, LogSegment: 1 << 24,
 		Pool: 1 << 23}
 }

@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 const mtu = 9000
 
-var large = paxos.Message{Kind: paxos.KindSubmit, Data: make([]byte, 5000)}
+var large = paxos.Message{Kind: wire.KindSubmit, Data: make([]byte, 5000)}
 
 // cutAll returns the fragments of a message with random bytes, which they do not share with p.
 func cutAll(p *Pieces, r *rand.Rand, from paxos.NodeID, size int) ([]byte, []paxos.Message) {
@@ -19,7 +20,7 @@ func cutAll(p *Pieces, r *rand.Rand, from paxos.NodeID, size int) ([]byte, []pax
 	for i := range data {
 		data[i] = byte(r.Uint32())
 	}
-	piece := p.Cut(&paxos.Message{Kind: paxos.KindSubmit, Data: data})
+	piece := p.Cut(&paxos.Message{Kind: wire.KindSubmit, Data: data})
 	for more := true; more; more = p.Next(&piece) {
 		m := piece
 		m.From, m.Data = from, bytes.Clone(piece.Data)

@@ -77,13 +77,13 @@ func (p *Pieces) resize(maxBytes int) {
 func (p *Pieces) Cut(m *paxos.Message) paxos.Message { return p.first(m, 0) }
 
 // CutShort is Cut for a path that takes only frames of 1,200 bytes.
-func (p *Pieces) CutShort(m *paxos.Message) paxos.Message { return p.first(m, paxos.FlagLast) }
+func (p *Pieces) CutShort(m *paxos.Message) paxos.Message { return p.first(m, wire.FlagLast) }
 
 func (p *Pieces) first(m *paxos.Message, flags uint8) paxos.Message {
 	total := paxos.EncodedSize(m)
 	paxos.Encode(p.cut[:total], m)
 	p.number++
-	piece := paxos.Message{Kind: paxos.KindPiece, Flags: flags, Sequence: p.number,
+	piece := paxos.Message{Kind: wire.KindPiece, Flags: flags, Sequence: p.number,
 		Total: uint32(total)}
 	piece.Data = p.cut[:min(piece.Total, sizeOf(&piece))]
 	return piece
@@ -91,7 +91,7 @@ func (p *Pieces) first(m *paxos.Message, flags uint8) paxos.Message {
 
 // sizeOf returns the bytes in each fragment of a message but the last.
 func sizeOf(piece *paxos.Message) uint32 {
-	if piece.Flags&paxos.FlagLast != 0 {
+	if piece.Flags&wire.FlagLast != 0 {
 		return baseFragmentSize
 	}
 	return fragmentSize

@@ -14,6 +14,7 @@ import (
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
@@ -326,7 +327,7 @@ func TestRepinFailsHalfWay(t *testing.T) {
 		return status.Cluster
 	}
 	discarded := false
-	_, err = new(StateDirs).repin(all, f, &next, paxos.Roster{}, paxos.SetOf(1)|paxos.SetOf(2),
+	_, err = new(StateDirs).repin(all, f, &next, wire.Roster{}, paxos.SetOf(1)|paxos.SetOf(2),
 		func() { discarded = pinned(all[0]) == 77 })
 	if !errors.Is(err, syscall.ENOSPC) || !discarded || pinned(all[0]) != 5 || pinned(all[1]) != 5 {
 		t.Errorf("the error is %v; discarded first: %v; the first pin is %d", err, discarded,

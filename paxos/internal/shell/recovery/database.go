@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/shell/call"
 	"wirepaxos/paxos/internal/shell/storage"
 )
@@ -85,10 +86,10 @@ func (s *branch) keepApplied(h *timeline) error {
 	if stuck.Place == storage.PlaceOf(h.values()) {
 		return nil // it is the first
 	}
-	record := paxos.Record{Kind: paxos.RecordAccept, Instance: i, Incarnation: t.votes[i].began,
+	record := paxos.Record{Kind: outbox.RecordAccept, Instance: i, Incarnation: t.votes[i].began,
 		Data: cutBatch(t.votes[i].value, bad, stuck.Place.Calls())}
 	h.more = append(h.more, record)
-	h.learner.Redeliver(&record, paxos.NewOutboxOf(0, 0))
+	h.learner.Redeliver(&record, outbox.NewOutboxOf(0, 0))
 	if h.Known == i {
 		h.Known++
 	}

@@ -15,6 +15,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/internal/shell/verify"
 )
@@ -29,7 +30,7 @@ func restarted(from, to paxos.Instance, word string) (list []paxos.Record) {
 				Data: fmt.Appendf(nil, "%s %d", word, i)}
 		}
 		data := make([]byte, paxos.ValueOverhead+len(v.Data))
-		list = append(list, paxos.Record{Kind: paxos.RecordAccept, Ballot: ballot9, Instance: i,
+		list = append(list, paxos.Record{Kind: outbox.RecordAccept, Ballot: ballot9, Instance: i,
 			Data: data[:paxos.PutValue(data, 0, &v)]})
 	}
 	return list
@@ -37,7 +38,7 @@ func restarted(from, to paxos.Instance, word string) (list []paxos.Record) {
 
 func noOps(from, to paxos.Instance) (list []paxos.Record) {
 	for i := from; i < to; i++ {
-		list = append(list, paxos.Record{Kind: paxos.RecordAccept, Ballot: ballot9, Instance: i})
+		list = append(list, paxos.Record{Kind: outbox.RecordAccept, Ballot: ballot9, Instance: i})
 	}
 	return list
 }

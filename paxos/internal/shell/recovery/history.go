@@ -8,6 +8,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // This file reconstructs what the old cluster chose after the state of the base learner.
@@ -129,7 +131,7 @@ func votesIn(replay func(func(*paxos.Record) error) error, from paxos.Instance) 
 		if i := record.Instance; i >= from {
 			v := votes[i]
 			v.ballot = record.Ballot
-			if record.Kind == paxos.RecordAccept {
+			if record.Kind == outbox.RecordAccept {
 				v.value, v.began = bytes.Clone(record.Data), record.Incarnation
 			}
 			votes[i] = v
@@ -146,7 +148,7 @@ func votesIn(replay func(func(*paxos.Record) error) error, from paxos.Instance) 
 // A log with a doubtful end counts towards the majority only if every voter is there.
 func (s *branch) follow(h *timeline, t *logTail, limit paxos.Instance) {
 	open, doubt := false, "" // open: an instance was not chosen
-	out := paxos.NewOutboxOf(0, 0)
+	out := outbox.NewOutboxOf(0, 0)
 	i, _, _ := h.learner.Delivered()
 	for ; i < limit; i++ {
 		v, voted := t.votes[i]
@@ -174,7 +176,7 @@ func (s *branch) follow(h *timeline, t *logTail, limit paxos.Instance) {
 		if i >= t.end && v.ballot != certain {
 			break
 		}
-		record := paxos.Record{Kind: paxos.RecordAccept, Instance: i, Data: v.value,
+		record := paxos.Record{Kind: outbox.RecordAccept, Instance: i, Data: v.value,
 			Incarnation: v.began}
 		h.more = append(h.more, record)
 		h.learner.Redeliver(&record, out)
@@ -225,7 +227,7 @@ func (s *branch) doubtful(voters, absent []paxos.NodeID) (n int) {
 
 // hasVotes reports whether r's WAL has all votes that v cast in its join epoch from instance i on
 // (M6). A new member may not know its join epoch yet: then it has cast none.
-func (r *survivor) hasVotes(v *paxos.Voter, i paxos.Instance) bool {
+func (r *survivor) hasVotes(v *wire.Voter, i paxos.Instance) bool {
 	if r.votes == nil || paxos.NodeID(r.id) != v.Node {
 		return false
 	}

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
 )
 
@@ -36,7 +37,7 @@ func replaces(i paxos.Instance, epoch paxos.Epoch, out, in paxos.NodeID) paxos.R
 	change = binary.LittleEndian.AppendUint32(change, uint32(out)|uint32(in)<<16)
 	change = binary.LittleEndian.AppendUint64(change, uint64(1000+epoch))
 	data := make([]byte, paxos.ValueOverhead+len(change))
-	return paxos.Record{Kind: paxos.RecordAccept, Instance: i,
+	return paxos.Record{Kind: outbox.RecordAccept, Instance: i,
 		Data: data[:paxos.PutValue(data, 0, &paxos.Value{Data: change})]}
 }
 
@@ -83,7 +84,7 @@ func TestBeginAnewCountsTheMajorityOfEachInstance(t *testing.T) {
 
 // journalWithChange ends at level 9 with a change, by which 10 replaces 2 from instance 85 on.
 func journalWithChange() []paxos.Record {
-	upgrade := paxos.Record{Kind: paxos.RecordAccept, Instance: 20,
+	upgrade := paxos.Record{Kind: outbox.RecordAccept, Instance: 20,
 		Data: make([]byte, wire.LevelBatchSize)}
 	wire.PutLevelBatch(upgrade.Data, paxos.Level{Library: wire.LevelEmptyTail})
 	return append(records(0, 20, 0), upgrade, replaces(21, 2, acceptor2, spare10))
@@ -115,7 +116,7 @@ func TestBeginAnewIgnoresVotesAfterAChange(t *testing.T) {
 		e := newEndedWithSpares(t)
 		journal := journalWithChange()
 		for i := paxos.Instance(22); i < emptyBelow; i++ {
-			journal = append(journal, paxos.Record{Kind: paxos.RecordAccept, Instance: i})
+			journal = append(journal, paxos.Record{Kind: outbox.RecordAccept, Instance: i})
 		}
 		e.leaves(learner5, cluster.Learner, 0, journal...)
 		votes := records(20, 28, ballot4)

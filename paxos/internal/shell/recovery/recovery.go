@@ -72,7 +72,7 @@ func HostDirs(names []string) *StateDirs { return hostDirs(names, config.Default
 
 func hostDirs(names []string, sizes config.Sizes) *StateDirs {
 	return &StateDirs{Names: names, Sizes: sizes, Draw: sys.Random, Founded: openFounded,
-		Largest: paxos.LargestBatch(paxos.MaxMTU, paxos.MaxValueBytes),
+		Largest: wire.LargestBatch(paxos.MaxMTU, paxos.MaxValueBytes),
 		Logs:    cluster.Logs, State: cluster.OpenState, list: listDir,
 		now: uint64(time.Now().UnixMilli()),
 		Store: func(s *cluster.State, role cluster.Roles) (wal.Store, error) {

@@ -12,6 +12,7 @@ import (
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/shell/config"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
@@ -114,7 +115,7 @@ func record(i paxos.Instance, b paxos.Ballot) paxos.Record {
 			Node: client6, Data: fmt.Appendf(nil, "value %d", i)}
 	}
 	data := make([]byte, paxos.ValueOverhead+len(v.Data))
-	return paxos.Record{Kind: paxos.RecordAccept, Ballot: b, Instance: i,
+	return paxos.Record{Kind: outbox.RecordAccept, Ballot: b, Instance: i,
 		Data: data[:paxos.PutValue(data, 0, &v)]}
 }
 
@@ -154,7 +155,7 @@ const ballot4, ballot9 = paxos.Ballot(1<<16 | 4), paxos.Ballot(2<<16 | 9)
 // A new cluster begins with what the furthest learner delivered, and with what the acceptors
 // accepted that are left.
 func TestBeginAnew(t *testing.T) {
-	again := paxos.Record{Kind: paxos.RecordAgain, Ballot: ballot9, Instance: 22}
+	again := paxos.Record{Kind: outbox.RecordAgain, Ballot: ballot9, Instance: 22}
 	for _, c := range []struct {
 		name   string
 		leave  func(e *ended)
@@ -174,7 +175,7 @@ func TestBeginAnew(t *testing.T) {
 		}, 25, 23, nothingMissing},
 		{"the highest ballot counts", func(e *ended) {
 			e.leaves(acceptor1, cluster.Acceptor, 5, append(records(5, 23, ballot4), again)...)
-			e.leaves(acceptor2, cluster.Acceptor, 5, paxos.Record{Kind: paxos.RecordAccept,
+			e.leaves(acceptor2, cluster.Acceptor, 5, paxos.Record{Kind: outbox.RecordAccept,
 				Ballot: ballot4 + 1<<16, Instance: 22}) // a no-op
 		}, 23, 22, nothingMissing},
 		{"one of three has trimmed more", func(e *ended) {
@@ -276,7 +277,7 @@ func (e *ended) checkpoints(id paxos.NodeID, application string, records ...paxo
 func (e *ended) deliver(records []paxos.Record) *paxos.Learner {
 	c := config.Learner(e.file, uint16(learner7), config.MTU(e.file))
 	c.Members.First = 0
-	l, out := paxos.NewLearner(c, 0), paxos.NewOutboxOf(0, 0)
+	l, out := paxos.NewLearner(c, 0), outbox.NewOutboxOf(0, 0)
 	for i := range records {
 		l.Redeliver(&records[i], out)
 	}

@@ -138,10 +138,10 @@ func (all pins) nodes(f *cluster.File) []cluster.Node {
 // none did. The others are spares: one that returns with an empty disk needs no identity in a file.
 //
 // After an error it calls discard, which frees space, and then restores the pins.
-func (d *StateDirs) repin(all pins, from, f *cluster.File, roster paxos.Roster,
+func (d *StateDirs) repin(all pins, from, f *cluster.File, roster wire.Roster,
 	voters paxos.NodeSet, discard func()) (pins, error) {
 	if d.Drill {
-		roster = paxos.Roster{Version: 1}.With(
+		roster = wire.Roster{Version: 1}.With(
 			wire.Replica{Node: paxos.NodeID(all[0].ID), Since: 1, Address: all[0].address()})
 	}
 	c, members := all.members(roster)
@@ -212,7 +212,7 @@ func (all pins) restore(err error) error {
 
 // members returns the servers and the roster of the new cluster, and the pins of its members. A
 // node that was removed gives its data and stays out, unless no member is left.
-func (all pins) members(roster paxos.Roster) (bootstrap.Charter, pins) {
+func (all pins) members(roster wire.Roster) (bootstrap.Charter, pins) {
 	if roster.Version == 0 {
 		return all.longestList(), all.onePerNode()
 	}
@@ -228,7 +228,7 @@ func (all pins) members(roster paxos.Roster) (bootstrap.Charter, pins) {
 		members = members[:min(len(members), paxos.MaxAcceptors)]
 	}
 	// The log of the new cluster has no roster yet, so its leader proposes this one as the first.
-	first := paxos.Roster{Version: 1}
+	first := wire.Roster{Version: 1}
 	add := func(id paxos.NodeID, address string) {
 		if !first.Has(id) && first.At(address).Node == 0 &&
 			len(first.Replicas) < paxos.MaxAcceptors {
@@ -305,6 +305,6 @@ func (p pin) in(c bootstrap.Charter) bootstrap.Status {
 		return s
 	}
 	own := bootstrap.Server{ID: p.ID, Identity: c.Node(p.ID).Identity, Address: p.address()}
-	s.Servers, s.Roster = append([]bootstrap.Server{own}, c.Servers...), paxos.Roster{Version: 1}
+	s.Servers, s.Roster = append([]bootstrap.Server{own}, c.Servers...), wire.Roster{Version: 1}
 	return s.Adopt(c.Roster)
 }

@@ -14,6 +14,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/shell/config"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/internal/shell/verify"
@@ -119,7 +120,7 @@ func (g *groupRecovery) learnerAt(r *survivor, limit paxos.Instance) (*paxos.Lea
 	if limit <= r.begin {
 		return l, nil
 	}
-	out := paxos.NewOutboxOf(0, 0) // replies are discarded
+	out := outbox.NewOutboxOf(0, 0) // replies are discarded
 	return l, r.replay(func(record *paxos.Record) error {
 		if record.Instance < limit {
 			l.Redeliver(record, out)
@@ -417,7 +418,7 @@ func (g *groupRecovery) openLearner(r *survivor) error {
 		}
 	}
 	var all []stray
-	out := paxos.NewOutboxOf(0, 0) // replies are discarded
+	out := outbox.NewOutboxOf(0, 0) // replies are discarded
 	err = r.replay(func(record *paxos.Record) error {
 		if !same {
 			return storage.SettingsMismatch(g.old)

@@ -13,7 +13,7 @@ type AcceptorLog struct {
 	NodeLog   *NodeLog
 	Doubt     error // why the acceptor doubts the end of its log; nil: it does not
 	Loss      *Loss
-	Held      *paxos.Held
+	Held      *Held
 	rewriting bool   // a compaction is in progress
 	position  uint64 // behind the acceptor's last record
 	lease     leaseState
@@ -78,8 +78,8 @@ func (d *AcceptorLog) Excuse(now paxos.Time, out *paxos.Outbox) {
 		return
 	}
 	for i := range out.After {
-		if heard := &out.After[i]; heard.Kind == paxos.KindHeard {
-			m := out.Send(paxos.KindRefused, heard.To) // with ReasonNone
+		if heard := &out.After[i]; heard.Kind == wire.KindHeard {
+			m := out.Send(wire.KindRefused, heard.To) // with ReasonNone
 			m.Ballot = heard.Ballot
 			wire.SetAcceptorIdentity(m, wire.AcceptorIdentity(heard))
 		}

@@ -7,6 +7,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/wal"
 )
 
@@ -33,7 +34,7 @@ func (x *testLearner) toFormat1(batches ...string) {
 	}
 	for i, batch := range batches {
 		instance := x.last.at + paxos.Instance(i)
-		x.must(sink.Add(&paxos.Record{Kind: paxos.RecordAccept, Instance: instance,
+		x.must(sink.Add(&paxos.Record{Kind: outbox.RecordAccept, Instance: instance,
 			Data: []byte(batch)}))
 		x.must(sink.Close())
 	}

@@ -17,6 +17,8 @@ import (
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/config"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
@@ -134,7 +136,7 @@ func (x *testLearner) start() (err error) {
 }
 
 func (x *testLearner) poll() {
-	x.BeforeStep(x.now, x.l, paxos.NewOutboxOf(0, 0))
+	x.BeforeStep(x.now, x.l, outbox.NewOutboxOf(0, 0))
 	x.Poll(x.now, x.l, func(w *wal.Work) { x.must(w.Do()) })
 }
 
@@ -155,7 +157,7 @@ func (x *testLearner) sync() {
 
 // deliver delivers the next instance, and does not sync it.
 func (x *testLearner) deliver(text string) {
-	out := paxos.NewOutboxOf(8, 256)
+	out := outbox.NewOutboxOf(8, 256)
 	out.Log, out.Room = make([]paxos.Record, 0, 1), x.Log().WAL.Room()
 	next, _, _ := x.l.Delivered()
 	x.l.CatchUp([]paxos.Record{{Instance: next, Data: []byte(text)}}, out)
@@ -177,9 +179,9 @@ func (x *testLearner) checkpoint() {
 
 // hearLeader tells the learner where the log ends.
 func (x *testLearner) hearLeader(end paxos.Instance) {
-	m := paxos.Message{Kind: paxos.KindHeartbeat, From: 1, Ballot: paxos.MakeBallot(1, 1),
+	m := paxos.Message{Kind: wire.KindHeartbeat, From: 1, Ballot: wire.MakeBallot(1, 1),
 		High: end}
-	x.l.Step(x.now, []paxos.Message{m, m}, paxos.NewOutboxOf(64, 1024))
+	x.l.Step(x.now, []paxos.Message{m, m}, outbox.NewOutboxOf(64, 1024))
 	x.poll()
 }
 

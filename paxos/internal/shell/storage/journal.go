@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/shell/app"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
@@ -329,7 +330,7 @@ func (j *Journal) accepts(records []paxos.Record) bool {
 	}
 	size := 0
 	for i := range records {
-		size += paxos.LogSize(len(records[i].Data))
+		size += outbox.LogSize(len(records[i].Data))
 	}
 	room, works := j.nodeLog.WAL.DeliveryRoom()
 	return works && !j.HasGap() && size <= room

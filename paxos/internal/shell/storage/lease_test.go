@@ -38,7 +38,7 @@ func newTenant(t *testing.T, dir string, place uint64) *tenant {
 	if err != nil || l.Convert(0) != nil {
 		t.Fatal("the log does not open: ", err)
 	}
-	x := &tenant{now: 100e9, log: &AcceptorLog{Log: &l.Log, NodeLog: l, Held: paxos.NewHeld(8, 64)}}
+	x := &tenant{now: 100e9, log: &AcceptorLog{Log: &l.Log, NodeLog: l, Held: NewHeld(8, 64)}}
 	x.Acceptor = paxos.NewAcceptor(paxos.AcceptorConfig{ID: 1, Window: 2, ValueBytes: 1 << 14,
 		MTU: 1472, Seat: 1,
 		Members: paxos.Members{Acceptors: []paxos.NodeID{1}, Learners: []paxos.NodeID{2},
@@ -69,7 +69,7 @@ func (x *tenant) pass(ns paxos.Time) {
 }
 
 func (x *tenant) read() (answered bool) {
-	m := paxos.Message{Kind: paxos.KindRead, From: 2}
+	m := paxos.Message{Kind: wire.KindRead, From: 2}
 	wire.SetReadID(&m, uint64(x.now))
 	return x.step(m)
 }
@@ -94,7 +94,7 @@ func TestProbesFollowTheReads(t *testing.T) {
 	x.writes = 0
 	for range 100 {
 		x.pass(4e8)
-		if !x.step(paxos.Message{Kind: paxos.KindRead, From: 2, Flags: wire.FlagPing}) {
+		if !x.step(paxos.Message{Kind: wire.KindRead, From: 2, Flags: wire.FlagPing}) {
 			t.Fatal("a ping waits")
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/shell/app"
 	"wirepaxos/paxos/internal/shell/frozen"
 	"wirepaxos/paxos/transfer"
@@ -194,7 +195,7 @@ func RestoreCheckpoint(f *cluster.File, s *cluster.State, l *paxos.Learner, app 
 // replay redelivers the instances after the checkpoint, up to the first that the log lacks. That is
 // a loss if the learner once had it on disk.
 func (j *Journal) replay(c *JournalConfig, l *paxos.Learner, same bool) error {
-	out := paxos.NewOutboxOf(0, 0) // replies are discarded
+	out := outbox.NewOutboxOf(0, 0) // replies are discarded
 	each := func(record *paxos.Record) error {
 		if !same {
 			return SettingsMismatch(c.File)

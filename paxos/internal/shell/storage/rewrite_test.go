@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/wal"
 )
 
@@ -28,15 +29,15 @@ func TestVotesDuringARewrite(t *testing.T) {
 	a := paxos.NewAcceptor(paxos.AcceptorConfig{ID: 1, Seat: paxos.FirstEpoch, Window: 128,
 		ValueBytes: 1 << 18, MTU: 1472,
 		Members: paxos.Members{Acceptors: ids, Proposers: ids, Learners: ids, Durable: true}})
-	d, out := AcceptorLog{Log: &Log{WAL: log}, Held: paxos.NewHeld(64, memory)}, paxos.NewOutbox()
+	d, out := AcceptorLog{Log: &Log{WAL: log}, Held: NewHeld(64, memory)}, paxos.NewOutbox()
 	out.Log = make([]paxos.Record, 0, 2*held)
 	step := func(in ...paxos.Message) {
 		out.Reset()
 		d.BeforeStep(a, out)
 		a.Step(1, in, out)
 	}
-	accept := paxos.Message{Kind: paxos.KindAccept, From: 2, FromIncarnation: 1,
-		Ballot: paxos.MakeBallot(1, 2), Total: size, Data: make([]byte, size)}
+	accept := paxos.Message{Kind: wire.KindAccept, From: 2, FromIncarnation: 1,
+		Ballot: wire.MakeBallot(1, 2), Total: size, Data: make([]byte, size)}
 	for ; accept.Instance < held; accept.Instance++ {
 		step(accept) // without AfterStep the ring stays empty
 	}

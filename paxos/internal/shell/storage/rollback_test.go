@@ -14,7 +14,7 @@ func TestRolledBackLogPassesTheRecordedPosition(t *testing.T) {
 	dir := t.TempDir()
 	x := newTenant(t, dir, 1)
 	x.Recall(x.log.WAL.Newest(), 1e7)
-	word := paxos.Message{Kind: paxos.KindWord, From: 2, Generation: 1, Flags: wire.FlagRecorded}
+	word := paxos.Message{Kind: wire.KindWord, From: 2, Generation: 1, Flags: wire.FlagRecorded}
 	wire.SetWALPosition(&word, recorded)
 	x.step(word)
 	if !newTenant(t, dir, 1).log.NodeLog.found.RolledBack() {

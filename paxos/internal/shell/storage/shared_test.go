@@ -9,11 +9,12 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
 )
 
 // turn is a step of the learner as its node makes it, and one operation of the writer.
 func (x *testLearner) turn() {
-	out := paxos.NewOutboxOf(8, 256)
+	out := outbox.NewOutboxOf(8, 256)
 	out.Log, out.Room = make([]paxos.Record, 0, 1), 1<<20
 	x.BeforeStep(x.now, x.l, out)
 	next, _, _ := x.l.Delivered()

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // worker is an application of 2.5 MB that has applied for so many nanoseconds.
@@ -42,8 +44,8 @@ func TestOnlyASlowDiskIsExcused(t *testing.T) {
 	d := AcceptorLog{Log: &Log{WAL: x.Log().WAL}, SlowAfter: 10, HungAfter: 100}
 	expect := func(now paxos.Time, want int) {
 		t.Helper()
-		out := paxos.NewOutboxOf(4, 0)
-		out.After = append(out.After, paxos.Message{Kind: paxos.KindHeard, To: 2})
+		out := outbox.NewOutboxOf(4, 0)
+		out.After = append(out.After, paxos.Message{Kind: wire.KindHeard, To: 2})
 		d.Excuse(now, out)
 		if len(out.Now) != want {
 			t.Errorf("at %d it sends %d messages, want %d", now, len(out.Now), want)

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/remedy"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
@@ -77,7 +78,7 @@ func (l *NodeLog) Hear(in []paxos.Message, leaderTimeout paxos.Time) {
 	u := l.Unread
 	for i := 0; i < len(in) && l.WAL.Paused(); i++ {
 		switch m := &in[i]; {
-		case m.Kind != paxos.KindHeartbeat || m.Ballot < u.ballot:
+		case m.Kind != wire.KindHeartbeat || m.Ballot < u.ballot:
 		case m.Ballot > u.ballot:
 			u.ballot, u.since = m.Ballot, m.Sent
 		case m.Sent-u.since >= lastingTimeouts*leaderTimeout:

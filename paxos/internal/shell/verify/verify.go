@@ -15,6 +15,7 @@ import (
 	"encoding/binary"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Machine is a state machine that replicas can compare. The loop calls its methods.
@@ -164,7 +165,7 @@ func (v *Verifier) Step(now paxos.Time, l *paxos.Learner, catchingUp bool, in []
 	}
 	for i := range in {
 		// Each vote is judged at once, before a later vote or a later check takes its place.
-		if m := &in[i]; m.Kind == paxos.KindDigest && v.onDigest(now, m) && active {
+		if m := &in[i]; m.Kind == wire.KindDigest && v.onDigest(now, m) && active {
 			v.judge(now, l, out)
 		}
 	}
@@ -329,7 +330,7 @@ func (v *Verifier) send(l *paxos.Learner, out *paxos.Outbox) {
 	delivered, _, _ := l.Delivered()
 	for rest := v.cfg.Others; rest != 0; rest &= rest - 1 {
 		l.SendHash(rest.Least(), out)
-		m := out.Send(paxos.KindDigest, rest.Least())
+		m := out.Send(wire.KindDigest, rest.Least())
 		m.Instance, m.Data = delivered, b
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -102,7 +103,7 @@ func (w *Internet[H]) carry(from H, frame []byte, at dataplane.Addr) {
 }
 
 func (w *Internet[H]) checkNonce(frame []byte) {
-	h, _, drop := paxos.ParseSealed(frame, paxos.Cluster(w.File.Cluster), 1)
+	h, _, drop := wire.ParseSealed(frame, paxos.Cluster(w.File.Cluster), 1)
 	nonce := paxos.FrameHeader{Incarnation: h.Incarnation, Stream: h.Stream, Number: h.Number}
 	if drop == paxos.DropNone && w.nonces[nonce] {
 		w.T.Fatalf("node %d uses a nonce twice: %+v", h.Sender, nonce)

@@ -165,7 +165,7 @@ func (m *Tracker) changeRoster(now paxos.Time, a *control.MembersAnswer, leaves,
 // because no member has the address. id is the member that has it, or 0. A former member has left
 // already, so a request may be repeated; but it has no vote for a new one to take.
 func (v *View) checkLeaving(leaves Target, id paxos.NodeID, joins Target,
-	roster paxos.Roster) (refused string, noMember bool) {
+	roster wire.Roster) (refused string, noMember bool) {
 	wasMember := slices.ContainsFunc(v.seeds,
 		func(s seed) bool { return s.member && s.Address == leaves.Address })
 	isNew := joins != Target{} && !roster.Has(joins.ID) && roster.At(joins.Address).Node == 0
@@ -222,7 +222,7 @@ func (m *Tracker) enlist(now paxos.Time, t Target, goal wire.Goal,
 
 // freeID returns the id for a new replica: the one that its address had, or else the next one. Ids
 // are used again only when they have run out.
-func (v *View) freeID(r paxos.Roster, voters *paxos.Membership, address string) paxos.NodeID {
+func (v *View) freeID(r wire.Roster, voters *paxos.Membership, address string) paxos.NodeID {
 	isFree := func(id paxos.NodeID) bool { return !r.Has(id) && voters.Voter(id) == nil }
 	highest := r.Replicas[len(r.Replicas)-1].Node
 	for _, s := range v.seeds {
@@ -241,7 +241,7 @@ func (v *View) freeID(r paxos.Roster, voters *paxos.Membership, address string) 
 }
 
 // peersText returns a roster as a list of peers.
-func peersText(r paxos.Roster) string {
+func peersText(r wire.Roster) string {
 	var items []string
 	for _, e := range r.Replicas {
 		items = append(items, fmt.Sprintf("%d=%s", e.Node, e.Address))

@@ -8,6 +8,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/node/internal/transport"
 	"wirepaxos/paxos/wal"
@@ -130,7 +131,7 @@ func (m *Tracker) Receive(now paxos.Time, in *transport.Input) {
 	case translated && !m.askedBack.Has(h.From):
 		m.askWhose(h, v)
 	case stranger && !translated:
-		m.net.Reject(paxos.DropSource)
+		m.net.Reject(wire.DropSource)
 	case v.status.ID != 0:
 		m.answer(h, in.Data, v)
 	}

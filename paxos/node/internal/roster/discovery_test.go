@@ -92,7 +92,7 @@ func originAt(t *testing.T, cluster uint64) bootstrap.Origin {
 func otherCluster(origin bootstrap.Origin) bootstrap.Status {
 	s := bootstrap.Status{Phase: bootstrap.Begun, Identity: 7,
 		Charter: bootstrap.Charter{Cluster: 77, Origin: origin}}.
-		Adopt(paxos.Roster{Version: 3, Replicas: []wire.Replica{
+		Adopt(wire.Roster{Version: 3, Replicas: []wire.Replica{
 			{Node: 1, Since: 1, Address: fakeport.Addr(1).String()},
 			{Node: 2, Since: 2, Address: fakeport.Addr(2).String()}}})
 	s.ID = 2
@@ -213,7 +213,7 @@ func TestFenceNeedsTheKey(t *testing.T) {
 func TestFormerMemberIsToldOfTheRoster(t *testing.T) {
 	keys := seal.Keys{seal.NewKey()}
 	p, g := newPeer1(t, 2, keys, false), seal.New(seal.Config{Keys: keys})
-	alone := p.own.Adopt(paxos.Roster{Version: 4,
+	alone := p.own.Adopt(wire.Roster{Version: 4,
 		Replicas: []wire.Replica{{Node: 1, Since: 1, Address: fakeport.Addr(1).String()}}})
 	p.hear(bootstrap.Header{Answer: true, Roster: 4}, alone, g, fakeport.Addr(2))
 	p.port.Sent = nil
@@ -236,7 +236,7 @@ func TestOnlyALaterRosterIsFollowed(t *testing.T) {
 		second  paxos.NodeID // the replica beside node 1
 		want    paxos.NodeID
 	}{{4, 2, 2}, {3, 3, 2}, {5, 3, 3}} {
-		s := p.own.Adopt(paxos.Roster{Version: c.version, Replicas: []wire.Replica{
+		s := p.own.Adopt(wire.Roster{Version: c.version, Replicas: []wire.Replica{
 			{Node: 1, Since: 1, Address: fakeport.Addr(1).String()},
 			{Node: c.second, Since: 1, Address: fakeport.Addr(uint16(c.second)).String()}}})
 		s.ID = uint16(c.second)
@@ -257,7 +257,7 @@ func (p *peer1) hearMember(id paxos.NodeID, from dataplane.Addr) {
 	frame := make([]byte, fakeport.MTU)
 	w.Start(frame, paxos.FrameHeader{Cluster: 5, Group: 1, Sender: id, Destination: 1,
 		Incarnation: 1, Settings: wire.Settings(p.config.File.Settings())})
-	w.Append(&paxos.Message{Kind: paxos.KindPath})
+	w.Append(&paxos.Message{Kind: wire.KindPath})
 	p.port.Inject(frame[:w.Finish()], from)
 	p.net.Poll(0)
 	p.net.NextFrame(new(transport.Input))

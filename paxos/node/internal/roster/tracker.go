@@ -67,7 +67,7 @@ type Tracker struct {
 	// not touch these fields while prepare runs.
 	prepare   *wal.Work
 	claim     []byte
-	delivered paxos.Roster
+	delivered wire.Roster
 	reported  []byte
 	next      *View
 
@@ -93,7 +93,7 @@ func New(c Config) (*Tracker, error) {
 	}
 	offset := config.PortOffset(c.File, s.Charter)
 	if offset != 0 { // the pin has the roster of the first group
-		s.Roster = paxos.Roster{}
+		s.Roster = wire.Roster{}
 	}
 	given := *c.File
 	given.Nodes, given.UDPPort = c.File.Seeds, c.File.UDPPort-offset
@@ -193,7 +193,7 @@ func (m *Tracker) Tick(now paxos.Time, mayRecord bool) {
 
 // beginNext starts prepare if the node has heard a claim, or knows a later roster than that of v.
 func (m *Tracker) beginNext(v *View) {
-	m.delivered = paxos.Roster{}
+	m.delivered = wire.Roster{}
 	switch {
 	case m.claimHeard != nil:
 		m.claim = slices.Clone(m.claimHeard)
@@ -261,7 +261,7 @@ func (m *Tracker) proposeFirstRoster(v *View) bool {
 	if _, leads := m.proposer.Leading(); !leads || m.proposer.Changing() {
 		return leads
 	}
-	var first paxos.Roster
+	var first wire.Roster
 	voters := m.learner.Members()
 	for _, s := range v.status.Servers {
 		id := paxos.NodeID(s.ID)
@@ -275,9 +275,9 @@ func (m *Tracker) proposeFirstRoster(v *View) bool {
 }
 
 // Roster returns the roster of the local learner, which is empty on a client.
-func (m *Tracker) Roster() paxos.Roster {
+func (m *Tracker) Roster() wire.Roster {
 	if m == nil || m.learner == nil {
-		return paxos.Roster{}
+		return wire.Roster{}
 	}
 	return m.learner.Roster()
 }

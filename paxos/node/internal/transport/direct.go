@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/call"
 )
@@ -51,7 +52,7 @@ func (t *Transport) readDirect(pt *port, f *dataplane.Frame, in *Input) Kind {
 	h, text, drop := bootstrap.Read(f.Data, t.id.group, t.guard)
 	if drop != paxos.DropNone {
 		t.drop(pt, f.Peer, drop)
-		if drop == paxos.DropSeal || drop == paxos.DropPlain || drop == paxos.DropCheck {
+		if drop == wire.DropSeal || drop == wire.DropPlain || drop == wire.DropCheck {
 			t.noteBadKey(pt, f.Peer) // without a key, a tag reads as a wrong checksum
 		}
 		return Nothing

@@ -7,6 +7,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
@@ -34,7 +35,7 @@ func TestUnknownAddressesShareOnePeer(t *testing.T) {
 		}
 		h.routes[3].link.candidate.addr = fakeport.Addr(challenge)
 		for len(h.ports[0].tx) < int(seed%2)*burst {
-			h.Send(0, &paxos.Message{Kind: paxos.KindTrimmed, To: 3})
+			h.Send(0, &paxos.Message{Kind: wire.KindTrimmed, To: 3})
 			h.closeFrame(&h.tx.builders[0][3])
 		}
 		sends := []func(){

@@ -141,7 +141,7 @@ const (
 	offIgnored   = 56
 	noticeSize   = 57
 
-	flagNotice = paxos.FlagUpdate
+	flagNotice = wire.FlagUpdate
 )
 
 var le = binary.LittleEndian
@@ -185,7 +185,7 @@ func (t *Transport) addStanding(response *paxos.Message) {
 // responseIn returns the token of a Path, and the standing if it is a response.
 func responseIn(m *paxos.Message) (token uint64, s Standing) {
 	token = wire.PathProbe(m)
-	if m.Flags&(paxos.FlagLast|flagNotice) == paxos.FlagLast {
+	if m.Flags&(wire.FlagLast|flagNotice) == wire.FlagLast {
 		s = decodeStanding(m.Data)
 	}
 	if s.Yielded {
@@ -209,7 +209,7 @@ func (t *Transport) addNotice(p *peer, toCandidate bool) {
 	le.PutUint16(b[offPort:], at.IP.Port())
 	copy(b[offMAC:], at.MAC[:])
 	putBool(b[offIgnored:], toCandidate)
-	p.builder.w.Append(&paxos.Message{Kind: paxos.KindPath, Flags: paxos.FlagLast | flagNotice,
+	p.builder.w.Append(&paxos.Message{Kind: wire.KindPath, Flags: wire.FlagLast | flagNotice,
 		Data: b})
 }
 

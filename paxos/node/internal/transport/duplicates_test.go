@@ -5,13 +5,14 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/paths"
 )
 
 // Earlier releases know no standing, and follow any process that returns the token.
 func TestYieldedResponseIsNoAnswer(t *testing.T) {
 	h := newInternet(t, 1, true, cluster.LinkUDP4).start(3, 3)
-	challenge := paxos.Message{Kind: paxos.KindPath, Sequence: paths.Challenge | 7}
+	challenge := paxos.Message{Kind: wire.KindPath, Sequence: paths.Challenge | 7}
 	for _, want := range []Standing{
 		{JoinEpoch: 2, Promised: 3, High: 4, Confirmed: true}, {Yielded: true},
 	} {
@@ -45,7 +46,7 @@ func TestNoticeNeedsAServerAndThisStart(t *testing.T) {
 		h[3].config.Duplicate = func(Duplicate) { counted = true }
 		notice := make([]byte, c.length)
 		le.PutUint64(notice[offAddressee:], uint64(c.to))
-		h[c.from].Send(0, &paxos.Message{Kind: paxos.KindPath, Flags: paxos.FlagLast | flagNotice,
+		h[c.from].Send(0, &paxos.Message{Kind: wire.KindPath, Flags: wire.FlagLast | flagNotice,
 			To: 3, Data: notice})
 		w.Run(10)
 		if counted != c.counts {

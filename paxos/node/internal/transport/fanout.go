@@ -3,6 +3,7 @@ package transport
 import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A message to several nodes is sent in one frame for each route, and the frame's header names the
@@ -17,7 +18,7 @@ func (t *Transport) SharesFrames() bool { return t.tx.fanouts != nil }
 // SendMany is Send to several nodes of other processes. It overwrites m.To. It may clear the lowest
 // bit of a heartbeat's time, so local nodes must get the message afterwards.
 func (t *Transport) SendMany(sender int, m *paxos.Message, nodes paxos.NodeSet) {
-	beat := t.tx.reach.auto && m.Kind == paxos.KindHeartbeat
+	beat := t.tx.reach.auto && m.Kind == wire.KindHeartbeat
 	if beat {
 		m.Sent &^= multicastBeat
 	}

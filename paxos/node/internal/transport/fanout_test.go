@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A message to several nodes is sent in one frame for each route.
@@ -127,7 +128,7 @@ func TestSharedVotesWait(t *testing.T) {
 	votes[8] = 1 // one instance
 	vote := func(to ...paxos.NodeID) {
 		m.SetNow(m.now + 1000)
-		m.say(acceptor5, to, paxos.Message{Kind: paxos.KindAccepted, Ballot: paxos.MakeBallot(1, 9),
+		m.say(acceptor5, to, paxos.Message{Kind: wire.KindAccepted, Ballot: wire.MakeBallot(1, 9),
 			Data: votes})
 		m.Flush()
 	}
@@ -162,9 +163,9 @@ func (m *process) heard() map[string]int {
 				rest, drop = paxos.Decode(rest, &x)
 				for set := h.Nodes(); set != 0; set &= set - 1 {
 					switch x.Kind {
-					case paxos.KindStored:
+					case wire.KindStored:
 						got[fmt.Sprint(set.Least(), " stored ", x.Instance)]++
-					case paxos.KindAccepted:
+					case wire.KindAccepted:
 						got[fmt.Sprint(set.Least(), " accepted ", x.Ballot.Round())]++
 					}
 				}
@@ -194,11 +195,11 @@ func TestMoreSetsThanRemembered(t *testing.T) {
 	for round := range 400 {
 		set := sets[(round*7+round/5)%len(sets)]
 		// which wait where they may
-		said := []paxos.Message{{Kind: paxos.KindAccepted, Ballot: paxos.MakeBallot(uint64(round+1),
+		said := []paxos.Message{{Kind: wire.KindAccepted, Ballot: wire.MakeBallot(uint64(round+1),
 			9), Data: votes}}
 		if round%4 == 0 {
-			said = append(said, paxos.Message{Kind: paxos.KindStored,
-				Ballot: paxos.MakeBallot(1, 9), Instance: paxos.Instance(round)})
+			said = append(said, paxos.Message{Kind: wire.KindStored,
+				Ballot: wire.MakeBallot(1, 9), Instance: paxos.Instance(round)})
 		}
 		m.say(acceptor5, set, said...)
 		for _, id := range set {

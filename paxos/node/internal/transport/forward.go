@@ -28,8 +28,8 @@ func (t *Transport) forward(pt *port, f *dataplane.Frame, h *paxos.FrameHeader) 
 		if pt.slow != nil && pt.slow.BurstWasSlow() {
 			continue // that process has its own copy, and would take a second one for a replay
 		}
-		if there != nodes && paxos.IsSealed(f.Data) {
-			t.drop(pt, f.Peer, paxos.DropDestination) // nobody sends such a frame: see fanout.go
+		if there != nodes && wire.IsSealed(f.Data) {
+			t.drop(pt, f.Peer, wire.DropDestination) // nobody sends such a frame: see fanout.go
 			continue
 		}
 		t.forwardTo(r, wire.Unpadded(f.Data), nodes, there)
@@ -41,7 +41,7 @@ func (t *Transport) forward(pt *port, f *dataplane.Frame, h *paxos.FrameHeader) 
 	case h.Also != 0:
 		t.counters.Ignored++
 	default:
-		t.drop(pt, f.Peer, paxos.DropDestination)
+		t.drop(pt, f.Peer, wire.DropDestination)
 	}
 	return false
 }
@@ -61,7 +61,7 @@ func (t *Transport) forwardTo(r *route, data []byte, nodes, there paxos.NodeSet)
 	}
 	f.Data = f.Data[:copy(f.Data[:cap(f.Data)], data)]
 	if there != nodes {
-		paxos.Readdress(f.Data, there)
+		wire.Readdress(f.Data, there)
 	}
 	f.Peer = r.peer
 	t.counters.Forwarded++

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
 
@@ -51,7 +52,7 @@ func TestReceivedForSeveral(t *testing.T) {
 		for _, k := range n.Dropped {
 			drops += k
 		}
-		if n.Ignored != c.ignored || n.Dropped[paxos.DropDestination] != c.dropped ||
+		if n.Ignored != c.ignored || n.Dropped[wire.DropDestination] != c.dropped ||
 			drops != c.dropped || n.Forwarded != uint64(len(c.near)+len(c.next)) {
 			t.Errorf("%s: ignored %d, dropped %v, forwarded %d", c.what, n.Ignored,
 				n.Dropped, n.Forwarded)
@@ -74,7 +75,7 @@ func TestFramesAreForwardedOnce(t *testing.T) {
 		s.expect("forwarded twice", port)
 	}
 	if c := s.counters; c.Forwarded != 0 || c.Ignored != 0 ||
-		c.Dropped != [paxos.NumDrops]uint64{} {
+		c.Dropped != [wire.NumDrops]uint64{} {
 		t.Errorf("counters: %+v", c)
 	}
 }
@@ -83,8 +84,8 @@ func TestFramesAreForwardedOnce(t *testing.T) {
 func TestTooLongToForward(t *testing.T) {
 	m := newProcess(t, "m", nil)
 	m.ports[1].Cells = burst
-	long := m.frame(setOfNodes(10), paxos.Message{Kind: paxos.KindAccept,
-		Ballot: paxos.MakeBallot(1, 9), Total: fakeport.MTU, Data: make([]byte, fakeport.MTU)})
+	long := m.frame(setOfNodes(10), paxos.Message{Kind: wire.KindAccept,
+		Ballot: wire.MakeBallot(1, 9), Total: fakeport.MTU, Data: make([]byte, fakeport.MTU)})
 	for range 3 * burst {
 		m.receive(long)
 	}
@@ -122,7 +123,7 @@ func TestSlowPathIsNotForwarded(t *testing.T) {
 	m.receive(m.frame(setOfNodes(10), accept(3)))
 	m.receive(m.frame(setOfNodes(5, 12), accept(4)))
 	if got, c := m.inbox(), m.counters; !slices.Equal(got, []string{"5: accept 4"}) ||
-		c.Forwarded != 0 || c.Dropped != [paxos.NumDrops]uint64{} {
+		c.Forwarded != 0 || c.Dropped != [wire.NumDrops]uint64{} {
 		t.Errorf("there came in %q; counters: %+v", got, c)
 	}
 }

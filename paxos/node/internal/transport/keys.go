@@ -26,7 +26,7 @@ func (t *Transport) Encrypts() bool { return t.guard != nil && t.guard.Encrypts(
 // unverified and returns nil, since this process may not have the key.
 func (t *Transport) authenticate(pt *port, f *dataplane.Frame, h *paxos.FrameHeader,
 	messages []byte, drop paxos.Drop) ([]byte, paxos.Drop) {
-	if drop == paxos.DropFrameKind {
+	if drop == wire.DropFrameKind {
 		messages, drop = wire.ReadSealed(h, f.Data, t.id.cluster, t.id.group)
 	}
 	if drop != paxos.DropNone || t.roles[h.Sender] == 0 || !t.comesFrom(pt, f.Peer, h.Sender) ||
@@ -40,11 +40,11 @@ func (t *Transport) authenticate(pt *port, f *dataplane.Frame, h *paxos.FrameHea
 	}
 	messages, drop = t.open(f, h, messages)
 	p := t.routes[h.Sender].link
-	if p != nil && paxos.IsSealed(f.Data) {
+	if p != nil && wire.IsSealed(f.Data) {
 		drop = t.checkRepetition(p, f.Data, h, drop)
 	}
 	if drop == paxos.DropNone && p != nil {
-		p.encrypted = paxos.IsEncrypted(f.Data)
+		p.encrypted = wire.IsEncrypted(f.Data)
 	}
 	return messages, drop
 }
@@ -54,7 +54,7 @@ func (t *Transport) authenticate(pt *port, f *dataplane.Frame, h *paxos.FrameHea
 func (t *Transport) open(f *dataplane.Frame, h *paxos.FrameHeader, messages []byte) ([]byte,
 	paxos.Drop) {
 	frame, to := f.Data, []byte(nil)
-	if paxos.IsEncrypted(frame) && t.pool.Takes(len(messages)) {
+	if wire.IsEncrypted(frame) && t.pool.Takes(len(messages)) {
 		to = t.pool.Alloc(len(messages))
 	}
 	if !t.isJoined(f) { // the bytes behind a packet may be those of the next

@@ -8,6 +8,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/seal"
 )
@@ -48,12 +49,12 @@ func (m *process) sealedBy(c seal.Config, number uint64, set paxos.NodeSet) []by
 func TestOnlyTheNetworkNeedsSeals(t *testing.T) {
 	m := newKeyedProcess(t, "m")
 	for _, to := range []paxos.NodeID{9, 10} {
-		m.Send(0, &paxos.Message{Kind: paxos.KindTrimmed, To: to})
+		m.Send(0, &paxos.Message{Kind: wire.KindTrimmed, To: to})
 	}
 	m.Flush()
 	for port, sealed := range []bool{true, false} {
 		sent := m.ports[port].Sent
-		if len(sent) != 1 || paxos.IsSealed(sent[0]) != sealed {
+		if len(sent) != 1 || wire.IsSealed(sent[0]) != sealed {
 			t.Errorf("port %d: %d frames, want one, sealed: %v", port, len(sent), sealed)
 		}
 	}
@@ -75,8 +76,8 @@ func TestSealedFramesAreForwarded(t *testing.T) {
 		s.receive(m.ports[1].Sent[i])
 	}
 	drops := &s.counters.Dropped
-	if got := s.inbox(); len(got) != 1 || drops[paxos.DropReplay] != 1 ||
-		drops[paxos.DropSeal] != 1 || drops[paxos.DropPlain] != 1 {
+	if got := s.inbox(); len(got) != 1 || drops[wire.DropReplay] != 1 ||
+		drops[wire.DropSeal] != 1 || drops[wire.DropPlain] != 1 {
 		t.Errorf("there came in %q, dropped: %v", got, drops)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"wirepaxos/paxos/internal/core/link"
 	"wirepaxos/paxos/internal/core/longframe"
 	"wirepaxos/paxos/internal/core/pool"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/health"
 )
 
@@ -113,7 +114,7 @@ func (t *Transport) handleAck(m *paxos.Message) paxos.Drop {
 	first := !p.Acks()
 	// An RTT sample that is too short would make all others look like queueing.
 	if !p.OnAck(t.now, t.readClock(), m.Data) {
-		return paxos.DropMessage
+		return wire.DropMessage
 	}
 	t.checkResumption(p)
 	udp := p.builder.port.udp
@@ -157,14 +158,14 @@ func (s *linkSet) resumeIfFree(p *peer, blocked bool) {
 
 // isData reports whether a message counts for the congestion window.
 func isData(m *paxos.Message) bool {
-	const kinds = 1<<paxos.KindSubmit | 1<<paxos.KindSubmitPart | 1<<paxos.KindAccept |
-		1<<paxos.KindStored | 1<<paxos.KindStatePart | 1<<paxos.KindPiece
+	const kinds = 1<<wire.KindSubmit | 1<<wire.KindSubmitPart | 1<<wire.KindAccept |
+		1<<wire.KindStored | 1<<wire.KindStatePart | 1<<wire.KindPiece
 	return uint64(kinds)>>m.Kind&1 != 0
 }
 
 // isPart reports whether m is a fragment of something that its role can only retransmit in full.
 func isPart(m *paxos.Message) bool {
-	return m.Kind == paxos.KindStatePart || int(m.Total) > len(m.Data)
+	return m.Kind == wire.KindStatePart || int(m.Total) > len(m.Data)
 }
 
 // divert queues or drops a message for a link that is off its fast path. It reports false if the
@@ -282,7 +283,7 @@ func (t *Transport) writeQueued(b *builder, m *paxos.Message) bool {
 
 // queueFragments splits a queued message that exceeds the path MTU.
 func (t *Transport) queueFragments(b *builder, m *paxos.Message) {
-	if m.Kind == paxos.KindPiece || t.frameLimit(b, m) != 0 {
+	if m.Kind == wire.KindPiece || t.frameLimit(b, m) != 0 {
 		t.counters.TooLong++
 		return
 	}
@@ -302,7 +303,7 @@ func (t *Transport) addAck(b *builder) {
 		return
 	}
 	p.Ack(t.now, &t.links.ack, length)
-	b.w.Append(&paxos.Message{Kind: paxos.KindAck, Data: t.links.ack[:]})
+	b.w.Append(&paxos.Message{Kind: wire.KindAck, Data: t.links.ack[:]})
 }
 
 // serveLinks sends the standalone acknowledgements and the probes that are due.
@@ -366,7 +367,7 @@ func (t *Transport) sendProbe(p *peer, length int, content link.Content) {
 	b := p.builder
 	if t.openFrame(b, length) {
 		p.ProbeAck(t.now, (*[link.AckSize]byte)(t.links.probe))
-		b.w.Append(&paxos.Message{Kind: paxos.KindAck,
+		b.w.Append(&paxos.Message{Kind: wire.KindAck,
 			Data: t.links.probe[:length-paxos.FrameHeaderSize-ackLength+link.AckSize]})
 		b.content = content
 		t.closeFrame(b)

@@ -8,6 +8,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
 
@@ -66,7 +67,7 @@ func (l *linked) say(messages ...paxos.Message) {
 }
 
 func (l *linked) heartbeat() {
-	l.say(paxos.Message{Kind: paxos.KindHeartbeat, Ballot: paxos.MakeBallot(1, 4)})
+	l.say(paxos.Message{Kind: wire.KindHeartbeat, Ballot: wire.MakeBallot(1, 4)})
 }
 
 // turns ends cycles of both processes, each 100 µs after the last, and carries their frames.
@@ -121,16 +122,16 @@ func TestOnlyFreePathsArePadded(t *testing.T) {
 
 func TestDataWaitsForTheWindowAndControlDoesNot(t *testing.T) {
 	l := newLinked(t, nil)
-	l.say(values(paxos.KindAccept, 100, 1000)...)
+	l.say(values(wire.KindAccept, 100, 1000)...)
 	l.heartbeat()
 	l.here.resumed = 0
 	l.turns(1)
-	if len(l.got) > 30 || l.got[len(l.got)-1].Kind != paxos.KindHeartbeat {
+	if len(l.got) > 30 || l.got[len(l.got)-1].Kind != wire.KindHeartbeat {
 		t.Fatalf("%d messages came at once, the last is a %v", len(l.got), l.got[len(l.got)-1].Kind)
 	}
 	l.turns(10)
 	l.got = slices.DeleteFunc(l.got, func(m paxos.Message) bool {
-		return m.Kind != paxos.KindAccept
+		return m.Kind != wire.KindAccept
 	})
 	inOrder := slices.IsSortedFunc(l.got, func(a, b paxos.Message) int {
 		return int(a.Instance) - int(b.Instance)
@@ -145,7 +146,7 @@ func TestDataWaitsForTheWindowAndControlDoesNot(t *testing.T) {
 // A Stored is a vote, so it must be sent in the join epoch in which it was made (M4).
 func TestQueuedVoteDoesNotLeaveUnderANewSeat(t *testing.T) {
 	l := newLinked(t, nil)
-	l.here.say(acceptor5, nodes(6), values(paxos.KindStored, 100, 1000)...)
+	l.here.say(acceptor5, nodes(6), values(wire.KindStored, 100, 1000)...)
 	l.turns(1)
 	before := len(l.got)
 	l.here.SetJoinEpoch(acceptor5, 1)
@@ -157,7 +158,7 @@ func TestQueuedVoteDoesNotLeaveUnderANewSeat(t *testing.T) {
 
 func TestOnlyTheLostFragmentIsSentAgain(t *testing.T) {
 	l := newLinked(t, nil)
-	fragments := values(paxos.KindAccept, 12, 1024)
+	fragments := values(wire.KindAccept, 12, 1024)
 	for i := range fragments {
 		fragments[i].Instance = 0
 		fragments[i].Offset = uint32(i) * 1024
@@ -178,7 +179,7 @@ func TestOnlyTheLostFragmentIsSentAgain(t *testing.T) {
 
 func TestQueuedMessagesAreCutWhenThePathShrinks(t *testing.T) {
 	l := newLinked(t, nil)
-	l.say(values(paxos.KindAccept, 100, 1200)...)
+	l.say(values(wire.KindAccept, 100, 1200)...)
 	queued := l.here.links.table.Of(6).Queued / 1253
 	l.lose = func(i int) bool { return len(l.udp.Sent[i]) > 1252 }
 	l.turns(1000)
@@ -193,7 +194,7 @@ func TestReplyInPiecesReachesAFarClient(t *testing.T) {
 	m.handleAck(&paxos.Message{From: 7, Data: make([]byte, link.AckSize)})
 	m.links.table[7].Repeats = true
 	m.say(acceptor5, nodes(7),
-		paxos.Message{Kind: paxos.KindReply, Data: make([]byte, 50*24)})
+		paxos.Message{Kind: wire.KindReply, Data: make([]byte, 50*24)})
 	m.Flush()
 	m.expect("a long reply", 0, "peer 3 for 7: piece 0", "peer 3 for 7: piece 0")
 }

@@ -4,6 +4,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/election"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
@@ -82,7 +83,7 @@ func (t *Transport) setListed(p *peer, a dataplane.Addr, now paxos.Time) {
 func (t *Transport) isUnheard(p *peer, now paxos.Time) bool {
 	heardAt, _ := p.HeardAt()
 	if !p.Doubted() {
-		heardAt += paxos.IdlePause(t.leaderTimeout)
+		heardAt += election.IdlePause(t.leaderTimeout)
 	}
 	return p.yielded || now-heardAt >= t.leaderTimeout
 }

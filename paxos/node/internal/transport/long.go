@@ -119,7 +119,7 @@ func (t *Transport) cut(b *builder, h *longframe.Header, frame, rest []byte) {
 // of the cycle, and join reports true.
 func (t *Transport) join(pt *port, f *dataplane.Frame) bool {
 	var packet longframe.Packet
-	drop := paxos.DropShort
+	drop := wire.DropShort
 	if packet.Parse(f.Data) {
 		drop = t.admitPacket(pt, f, packet.Sender)
 	}
@@ -147,12 +147,12 @@ func (t *Transport) join(pt *port, f *dataplane.Frame) bool {
 func (t *Transport) admitPacket(pt *port, f *dataplane.Frame, sender paxos.NodeID) paxos.Drop {
 	switch r := &t.routes[sender]; {
 	case r.link == nil || r.process != sender:
-		return paxos.DropSender
+		return wire.DropSender
 	case r.port != pt:
 	case r.peer == f.Peer, pt.roamer != nil && pt.roamer.Source(f) == r.link.source:
 		return paxos.DropNone
 	}
-	return paxos.DropSource
+	return wire.DropSource
 }
 
 // isJoined reports whether the current frame is a long one, and so lies in a buffer of the joiner.

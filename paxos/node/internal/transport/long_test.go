@@ -9,6 +9,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/longframe"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/seal"
 )
@@ -33,8 +34,8 @@ func newJoining(t *testing.T, change func(f *cluster.File, c *Config)) *joining 
 		}
 	}
 	j := &joining{here: newProcess(t, "m", alone), there: newProcess(t, "l", alone)}
-	j.here.say(proposer4, nodes(6), paxos.Message{Kind: paxos.KindHeartbeat,
-		Ballot: paxos.MakeBallot(1, 4)})
+	j.here.say(proposer4, nodes(6), paxos.Message{Kind: wire.KindHeartbeat,
+		Ballot: wire.MakeBallot(1, 4)})
 	j.turns(200)
 	for range 10 { // opens the window
 		j.send(numbered(100, 1000))
@@ -61,7 +62,7 @@ func (j *joining) turns(n int) {
 		}
 		for more := true; more; more = len(in.In) > 0 {
 			for _, got := range messagesAt(there.Transport, 0) {
-				if got.Message.Kind == paxos.KindAccept {
+				if got.Message.Kind == wire.KindAccept {
 					got.Message.Data = bytes.Clone(got.Message.Data)
 					j.got = append(j.got, got.Message)
 				}
@@ -92,7 +93,7 @@ func (j *joining) send(list []paxos.Message) int {
 
 // numbered returns Accepts whose bytes all differ from those of their neighbours.
 func numbered(n, size int) []paxos.Message {
-	list := values(paxos.KindAccept, n, size)
+	list := values(wire.KindAccept, n, size)
 	for i := range list {
 		for k := range size {
 			list[i].Data[k] = byte(i + k*7 + k/256)
@@ -178,8 +179,8 @@ func TestPacketsCountOnlyFromTheirSendersAddress(t *testing.T) {
 	h.Sender = 40
 	j.there.pull(0, 10, h.Append(nil, make([]byte, 2000), 0), packet[:100])
 	c := j.there.counters
-	if c.JoinedPackets != before.JoinedPackets || c.Dropped[paxos.DropSource] != 1 ||
-		c.Dropped[paxos.DropSender] != 1 || c.Dropped[paxos.DropShort] != 1 {
+	if c.JoinedPackets != before.JoinedPackets || c.Dropped[wire.DropSource] != 1 ||
+		c.Dropped[wire.DropSender] != 1 || c.Dropped[wire.DropShort] != 1 {
 		t.Errorf("%+v", c)
 	}
 }
@@ -216,7 +217,7 @@ func TestJoinedFrameFromAnotherAddress(t *testing.T) {
 	}
 	w.Run(1)
 	if c := to.counters; c.Joined != before.Joined+1 ||
-		c.Dropped[paxos.DropSource] != before.Dropped[paxos.DropSource]+1 {
+		c.Dropped[wire.DropSource] != before.Dropped[wire.DropSource]+1 {
 		t.Errorf("%+v", c)
 	}
 }

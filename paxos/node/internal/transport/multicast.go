@@ -6,6 +6,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // reach tracks which nodes receive multicast frames.
@@ -48,10 +49,10 @@ func newReach(f *cluster.File) (r reach) {
 // so a large Accept is retransmitted by unicast: only that detects a reduced path MTU.
 func (r *reach) nodesFor(m *paxos.Message) paxos.NodeSet {
 	switch {
-	case m.Kind == paxos.KindAccept && r.isNew(m):
+	case m.Kind == wire.KindAccept && r.isNew(m):
 	case r.auto:
 		return 0
-	case m.Kind == paxos.KindAccept && paxos.FrameHeaderSize+paxos.EncodedSize(m) > link.BaseMTU:
+	case m.Kind == wire.KindAccept && paxos.FrameHeaderSize+paxos.EncodedSize(m) > link.BaseMTU:
 		return 0
 	}
 	return r.nodes

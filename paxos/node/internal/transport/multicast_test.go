@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // heartbeat sends a heartbeat of the leader, and returns the times in the frames to each process
@@ -13,14 +14,14 @@ func (m *process) heartbeat(at paxos.Time) (own, multicast paxos.Time) {
 	m.t.Helper()
 	m.SetNow(at)
 	m.say(proposer4, nodes(1, 2, 3, 6, 9),
-		paxos.Message{Kind: paxos.KindHeartbeat, Ballot: paxos.MakeBallot(1, 4),
+		paxos.Message{Kind: wire.KindHeartbeat, Ballot: wire.MakeBallot(1, 4),
 			Sent: at})
 	m.Flush()
 	for i, b := range m.ports[0].Sent {
 		_, rest, drop := m.parse(b)
 		var got paxos.Message
 		if _, drop2 := paxos.Decode(rest, &got); drop != paxos.DropNone ||
-			drop2 != paxos.DropNone || got.Kind != paxos.KindHeartbeat {
+			drop2 != paxos.DropNone || got.Kind != wire.KindHeartbeat {
 			m.t.Fatalf("%v, %v, %v", drop, drop2, got.Kind)
 		}
 		if m.ports[0].Peers[i] == multicastPeer {
@@ -34,7 +35,7 @@ func (m *process) heartbeat(at paxos.Time) (own, multicast paxos.Time) {
 
 // answer receives the answer of an acceptor to a heartbeat.
 func (m *process) answer(from paxos.NodeID, sent paxos.Time) {
-	m.Observe(&paxos.Message{Kind: paxos.KindHeard, From: from, Sent: sent})
+	m.Observe(&paxos.Message{Kind: wire.KindHeard, From: from, Sent: sent})
 }
 
 // With "auto", only new accepts use multicast, and only to processes that answered a multicast

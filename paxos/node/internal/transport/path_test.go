@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/paths"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
@@ -14,16 +15,16 @@ func TestOnlyChallengesAreAnswered(t *testing.T) {
 		sequence uint64
 		flags    uint8
 		answers  int
-	}{{paths.Challenge, 0, 1}, {fakeport.MTU, 0, 0}, {paths.Challenge, paxos.FlagLast, 0}} {
+	}{{paths.Challenge, 0, 1}, {fakeport.MTU, 0, 0}, {paths.Challenge, wire.FlagLast, 0}} {
 		m, answers := newProcess(t, "m", nil), 0
 		m.pull(0, endpointWays["p"].Peer, m.frame(paxos.SetOf(4),
-			paxos.Message{Kind: paxos.KindPath, Flags: c.flags, Sequence: c.sequence}))
+			paxos.Message{Kind: wire.KindPath, Flags: c.flags, Sequence: c.sequence}))
 		m.FlushAll()
 		for _, frame := range m.ports[0].Sent {
 			var got paxos.Message
 			_, rest, _ := m.parse(frame)
 			paxos.Decode(rest, &got)
-			if got.Kind == paxos.KindPath && got.Flags == paxos.FlagLast &&
+			if got.Kind == wire.KindPath && got.Flags == wire.FlagLast &&
 				got.Sequence == c.sequence {
 				answers++
 			}

@@ -5,6 +5,7 @@ import (
 	"wirepaxos/internal/portcap"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 const (
@@ -42,8 +43,8 @@ type port struct {
 	minTail  int
 	tapped   bool // a capture is running, so frames must be contiguous
 
-	dropped  [paxos.MaxNodes][paxos.NumDrops]uint64 // since the last TakeDrops, by dataplane.Peer
-	reported dataplane.Counters                     // the port's, at the last TakeDrops
+	dropped  [paxos.MaxNodes][wire.NumDrops]uint64 // since the last TakeDrops, by dataplane.Peer
+	reported dataplane.Counters                    // the port's, at the last TakeDrops
 }
 
 func newPort(p dataplane.Port, mtu int, sleeps bool) *port {

@@ -85,7 +85,7 @@ func (t *Transport) NextFrame(in *Input) Kind {
 		return Nothing
 	}
 	rest, drop := wire.ReadFrame(h, f.Data, t.id.cluster, t.id.group)
-	if drop == paxos.DropFrameKind && !isLong && t.isDirect(pt, f) {
+	if drop == wire.DropFrameKind && !isLong && t.isDirect(pt, f) {
 		return t.readDirect(pt, f, in)
 	}
 	if t.guard != nil {
@@ -164,7 +164,7 @@ func (t *Transport) Reject(why paxos.Drop) { t.drop(t.rx.port, t.rx.frame.Peer, 
 func (t *Transport) refuse(pt *port, f *dataplane.Frame, h *paxos.FrameHeader, messages []byte,
 	why paxos.Drop) (again bool) {
 	p := t.routes[h.Sender%paxos.MaxNodes].link
-	if why == paxos.DropSource && pt.roamer != nil && p != nil && p.builder.port == pt &&
+	if why == wire.DropSource && pt.roamer != nil && p != nil && p.builder.port == pt &&
 		!p.pinned {
 		from := t.sourceOf(pt, f)
 		if from == p.source && !p.Health(t.now).OneWay {
@@ -181,7 +181,7 @@ func (t *Transport) refuse(pt *port, f *dataplane.Frame, h *paxos.FrameHeader, m
 			t.handleCandidate(p, from, nil, h, messages)
 		}
 	}
-	if why == paxos.DropReplay && p != nil && t.guard.NeedsChallenge(h) && t.isAuthentic(p, f, h) {
+	if why == wire.DropReplay && p != nil && t.guard.NeedsChallenge(h) && t.isAuthentic(p, f, h) {
 		t.handleCandidate(p, p.addr(), nil, h, messages)
 	}
 	if f.Peer == pt.unknown {
@@ -189,11 +189,11 @@ func (t *Transport) refuse(pt *port, f *dataplane.Frame, h *paxos.FrameHeader, m
 		return false
 	}
 	t.drop(pt, f.Peer, why)
-	if why == paxos.DropCluster || why == paxos.DropFrameKind {
+	if why == wire.DropCluster || why == wire.DropFrameKind {
 		t.noteForeign(pt, f)
 	}
-	needsKey := why == paxos.DropFrameKind && paxos.IsSealed(f.Data)
-	if why == paxos.DropSeal || why == paxos.DropPlain || needsKey {
+	needsKey := why == wire.DropFrameKind && wire.IsSealed(f.Data)
+	if why == wire.DropSeal || why == wire.DropPlain || needsKey {
 		t.noteBadKey(pt, f.Peer)
 	}
 	return false
@@ -201,7 +201,7 @@ func (t *Transport) refuse(pt *port, f *dataplane.Frame, h *paxos.FrameHeader, m
 
 // isOfLinkLayer reports whether m is an Ack, a Path or a Piece (a path-MTU fragment).
 func isOfLinkLayer(m *paxos.Message) bool {
-	const kinds = 1<<paxos.KindAck | 1<<paxos.KindPath | 1<<paxos.KindPiece
+	const kinds = 1<<wire.KindAck | 1<<wire.KindPath | 1<<wire.KindPiece
 	return uint64(kinds)>>(m.Kind%64)&1 != 0
 }
 
@@ -210,14 +210,14 @@ func isOfLinkLayer(m *paxos.Message) bool {
 func (t *Transport) handleLinkLayer(m *paxos.Message) (whole bool) {
 	drop := paxos.DropNone
 	switch m.Kind {
-	case paxos.KindAck:
+	case wire.KindAck:
 		drop = t.handleAck(m)
-	case paxos.KindPath:
+	case wire.KindPath:
 		t.handlePath(m)
 	default:
 		encoded, ok := t.pieces.Join(m)
 		if !ok {
-			drop = paxos.DropMessage
+			drop = wire.DropMessage
 		} else if encoded != nil {
 			_, drop = paxos.Decode(encoded, m)
 			whole = drop == paxos.DropNone
@@ -232,7 +232,7 @@ func (t *Transport) handleLinkLayer(m *paxos.Message) (whole bool) {
 // handlePath handles a challenge, or the answer to one.
 func (t *Transport) handlePath(m *paxos.Message) {
 	switch {
-	case m.Flags&paxos.FlagLast != 0:
+	case m.Flags&wire.FlagLast != 0:
 		t.handlePathAnswer(m)
 	case wire.PathProbe(m) >= paths.Challenge:
 		t.links.response = t.answerChallenge(m) // m keeps the sender for the rest of its frame

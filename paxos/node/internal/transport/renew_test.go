@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
 
@@ -21,13 +22,13 @@ func ackOf(next uint64, flags uint32) *paxos.Message {
 	binary.LittleEndian.PutUint64(data, next)
 	binary.LittleEndian.PutUint32(data[24:], 1)
 	binary.LittleEndian.PutUint32(data[28:], flags)
-	return &paxos.Message{Kind: paxos.KindAck, Data: data}
+	return &paxos.Message{Kind: wire.KindAck, Data: data}
 }
 
 // hasFirstKey sends a late frame of a builder, and reports whether release 0.10.0 could open it.
 func (m *process) hasFirstKey(b *builder) bool {
 	b.stream.next = max(b.stream.next, 1<<30)
-	m.appendMessage(b, &paxos.Message{Kind: paxos.KindTrimmed})
+	m.appendMessage(b, &paxos.Message{Kind: wire.KindTrimmed})
 	m.closeFrame(b)
 	m.Flush()
 	sent := m.ports[0].Sent

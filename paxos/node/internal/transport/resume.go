@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // This file finds processes that have resumed from a snapshot of their memory: this one, or a peer.
@@ -26,16 +27,16 @@ type seenFrame struct {
 // one. It drops all frames of an incarnation that has used a number twice.
 func (t *Transport) checkRepetition(p *peer, frame []byte, h *paxos.FrameHeader,
 	drop paxos.Drop) paxos.Drop {
-	isReplay := drop == paxos.DropReplay && !t.guard.NeedsChallenge(h)
+	isReplay := drop == wire.DropReplay && !t.guard.NeedsChallenge(h)
 	if drop != paxos.DropNone && !isReplay {
 		return drop
 	}
 	if h.Stream == uint32(t.id.process) {
-		tag, _, _ := paxos.SealParts(frame)
+		tag, _, _ := wire.SealParts(frame)
 		t.noteFrame(p, seenFrame{h.Incarnation, h.Number, binary.LittleEndian.Uint64(tag)})
 	}
 	if p.IsResumed() && h.Incarnation == t.IncarnationOf(h.Sender) {
-		drop = paxos.DropReplay
+		drop = wire.DropReplay
 	}
 	if drop != paxos.DropNone {
 		p.Replayed(t.now)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/seal"
 )
@@ -33,7 +34,7 @@ func (m *process) acks() (acks [][]byte) {
 		_, messages := m.decrypt(frame)
 		for one := new(paxos.Message); len(messages) > 0; {
 			messages, _ = paxos.Decode(messages, one)
-			if one.Kind == paxos.KindAck && len(one.Data) == len(ackOf(0, 0).Data) {
+			if one.Kind == wire.KindAck && len(one.Data) == len(ackOf(0, 0).Data) {
 				acks = append(acks, slices.Clone(one.Data))
 			}
 		}
@@ -60,7 +61,7 @@ func TestWhichAcksProveResumption(t *testing.T) {
 	} {
 		m, proven := newKeyedProcess(t, "m"), false
 		m.config.Resumed = func(by paxos.NodeID, _ paxos.Time) { proven = by == c.from }
-		m.Send(proposer4, &paxos.Message{Kind: paxos.KindTrimmed, To: c.from})
+		m.Send(proposer4, &paxos.Message{Kind: wire.KindTrimmed, To: c.from})
 		m.Flush()
 		m.hear(c.from, 0, c.ack)
 		if proven != c.proves {
@@ -99,7 +100,7 @@ func TestQuietPeerAlwaysGetsAcks(t *testing.T) {
 	m.hear(9, 0, ackOf(0, 0))
 	m.SetNow(m.now + 20e6)
 	for range 3 {
-		m.Send(proposer4, &paxos.Message{Kind: paxos.KindTrimmed, To: 9})
+		m.Send(proposer4, &paxos.Message{Kind: wire.KindTrimmed, To: 9})
 		if acks := m.acks(); len(acks) != 1 {
 			t.Errorf("a frame has %d Acks", len(acks))
 		}
@@ -109,7 +110,7 @@ func TestQuietPeerAlwaysGetsAcks(t *testing.T) {
 // decrypt returns the header and the messages of a frame that the process has sent.
 func (m *process) decrypt(frame []byte) (paxos.FrameHeader, []byte) {
 	frame = slices.Clone(frame)
-	h, messages, _ := paxos.ParseSealed(frame, m.id.cluster, m.id.group)
+	h, messages, _ := wire.ParseSealed(frame, m.id.cluster, m.id.group)
 	seal.New(seal.Config{Keys: testKeys, Clients: m.config.Confined}).Authentic(frame, &h)
 	return h, messages
 }

@@ -12,6 +12,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
 
@@ -47,7 +48,7 @@ const multicastPeer dataplane.Peer = 9
 func nodes(ids ...paxos.NodeID) []paxos.NodeID { return ids }
 
 func accept(instance paxos.Instance) paxos.Message {
-	return paxos.Message{Kind: paxos.KindAccept, Ballot: paxos.MakeBallot(1, 4), Instance: instance}
+	return paxos.Message{Kind: wire.KindAccept, Ballot: wire.MakeBallot(1, 4), Instance: instance}
 }
 
 // sent returns the frames that left through a port since the last call, sorted: by which peer, for
@@ -61,7 +62,7 @@ func (m *process) sent(port int) (frames []string) {
 		for len(rest) > 0 && drop == paxos.DropNone {
 			var got paxos.Message
 			rest, drop = paxos.Decode(rest, &got)
-			if drop == paxos.DropNone && got.Kind != paxos.KindAck {
+			if drop == paxos.DropNone && got.Kind != wire.KindAck {
 				text += fmt.Sprintf(" %v %d", got.Kind, got.Instance)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/link"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/paths"
 )
 
@@ -86,7 +87,7 @@ func (t *Transport) isAuthentic(p *peer, f *dataplane.Frame, h *paxos.FrameHeade
 	switch {
 	case h.Nodes()&t.here == 0:
 		return false
-	case paxos.IsSealed(f.Data):
+	case wire.IsSealed(f.Data):
 		return t.guard.Authentic(f.Data, h)
 	}
 	return p.anonymous && (t.guard == nil || t.guard.Open(f.Data, h) == paxos.DropNone)
@@ -110,8 +111,8 @@ func (t *Transport) handleCandidate(p *peer, from dataplane.Addr, owner *peer,
 		messages, drop = paxos.Decode(messages, &m)
 		token, standing := responseIn(&m)
 		switch {
-		case drop != paxos.DropNone || m.Kind != paxos.KindPath || token < paths.Challenge:
-		case m.Flags&paxos.FlagLast == 0:
+		case drop != paxos.DropNone || m.Kind != wire.KindPath || token < paths.Challenge:
+		case m.Flags&wire.FlagLast == 0:
 			c.owed = t.answerChallenge(&m)
 		case c.older && m.Flags&flagOlder == 0: // an earlier release, or another incarnation
 		case token == c.oldToken && t.mayFollow(p):
@@ -135,12 +136,12 @@ func (t *Transport) handleCandidate(p *peer, from dataplane.Addr, owner *peer,
 
 // flagOlder marks a challenge to an incarnation that looks older, whose number is the Data, and
 // that incarnation's response.
-const flagOlder = paxos.FlagValues
+const flagOlder = wire.FlagValues
 
 // answerChallenge returns the response to a challenge. If the challenge says that a higher
 // incarnation of this process has run, it first calls Config.Superseded (PROTOCOL.md, W5).
 func (t *Transport) answerChallenge(m *paxos.Message) paxos.Message {
-	response := paxos.Message{Kind: paxos.KindPath, Flags: paxos.FlagLast, To: m.From,
+	response := paxos.Message{Kind: wire.KindPath, Flags: wire.FlagLast, To: m.From,
 		Sequence: m.Sequence}
 	if m.Flags&flagOlder != 0 && len(m.Data) == 8 &&
 		paxos.Incarnation(binary.LittleEndian.Uint64(m.Data)) == t.id.incarnation {
@@ -252,7 +253,7 @@ func (t *Transport) sendChallenge(p *peer, to dataplane.Peer, token uint64) {
 		return
 	}
 	b.frame.Peer, b.content = to, link.Probe // its loss is no congestion
-	m := paxos.Message{Kind: paxos.KindPath, Sequence: token}
+	m := paxos.Message{Kind: wire.KindPath, Sequence: token}
 	if c.older && token != 0 {
 		m.Flags = flagOlder
 		m.Data = binary.LittleEndian.AppendUint64(t.links.ack[:0], uint64(c.incarnation))

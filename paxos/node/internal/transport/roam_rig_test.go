@@ -9,6 +9,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
 
@@ -85,7 +86,7 @@ func (w *internet) start(id, at uint16) *host {
 
 func (w *internet) cycle(h *host) {
 	beat := func(to paxos.NodeID) {
-		h.Send(0, &paxos.Message{Kind: paxos.KindHeartbeat, To: to, Ballot: paxos.MakeBallot(1, 1)})
+		h.Send(0, &paxos.Message{Kind: wire.KindHeartbeat, To: to, Ballot: wire.MakeBallot(1, 1)})
 	}
 	h.SetNow(w.Now)
 	for _, in := range messagesAt(h.Transport, 0) {

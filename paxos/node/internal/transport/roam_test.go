@@ -10,6 +10,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/paths"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/seal"
@@ -212,10 +213,10 @@ func TestRoamingWithoutAnswersToChallenges(t *testing.T) {
 		w.Stop(h[3])
 		h[3] = w.start(3, 3)
 		w.Filter = func(_, to *host, frame []byte) bool {
-			_, rest, _ := paxos.ParseSealed(frame, to.id.cluster, to.id.group)
+			_, rest, _ := wire.ParseSealed(frame, to.id.cluster, to.id.group)
 			var m paxos.Message
 			paxos.Decode(rest, &m)
-			return to != h[3] || m.Kind != paxos.KindPath || m.Sequence < paths.Challenge
+			return to != h[3] || m.Kind != wire.KindPath || m.Sequence < paths.Challenge
 		}
 		w.awaitContact(h[1:4]...)
 		w.Run(500)
@@ -284,7 +285,7 @@ func TestRoamingAfterAStall(t *testing.T) {
 	h := w.startAll()
 	w.awaitContact(h[1:]...)
 	for _, replica := range h[1:4] {
-		replica.Send(0, &paxos.Message{Kind: paxos.KindHeartbeat, To: 4})
+		replica.Send(0, &paxos.Message{Kind: wire.KindHeartbeat, To: 4})
 	}
 	w.Run(1)
 	for range 20 { // the client acknowledges, and its frames wait

@@ -3,6 +3,7 @@ package transport
 import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // stream numbers the frames to one process, or to the multicast address. A gap in the numbers is a
@@ -26,15 +27,15 @@ type sender struct {
 // admit returns the reason to drop a frame with this header, or DropNone.
 func (t *Transport) admit(pt *port, from dataplane.Peer, h *paxos.FrameHeader) paxos.Drop {
 	if t.roles[h.Sender] == 0 {
-		return paxos.DropSender
+		return wire.DropSender
 	}
 	if !t.comesFrom(pt, from, h.Sender) {
-		return paxos.DropSource
+		return wire.DropSource
 	}
 	s := &t.senders[t.routes[h.Sender].process]
 	s.differs = h.Settings != t.id.settings
 	if s.differs {
-		return paxos.DropSettings
+		return wire.DropSettings
 	}
 	if s.incarnation != h.Incarnation {
 		*s = sender{incarnation: h.Incarnation}

@@ -6,6 +6,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A gap in the numbers of a stream counts as lost frames until they arrive. Each stream and each
@@ -75,7 +76,7 @@ func TestOtherSettingsAreNamed(t *testing.T) {
 	other.Sessions++
 	h.Settings = paxos.Settings(other.Settings())
 	m.receive(frameOf(h, accept(1)))
-	if len(m.got) != 0 || m.counters.Dropped[paxos.DropSettings] != 1 {
+	if len(m.got) != 0 || m.counters.Dropped[wire.DropSettings] != 1 {
 		t.Errorf("a frame of a node with other settings was heard: %+v", m.counters)
 	}
 	warning := func() []string {

@@ -38,7 +38,7 @@ func (t *Transport) shares(b *builder) bool {
 
 // wantsSharing is wantsTail for a transport with keys.
 func (t *Transport) wantsSharing(b *builder, m *paxos.Message) bool {
-	return m.Kind == paxos.KindAccept && len(m.Data) >= minShared && t.shares(b)
+	return m.Kind == wire.KindAccept && len(m.Data) >= minShared && t.shares(b)
 }
 
 // fitsTrailer reports whether the open frame may grow by the trailer of a shared part.

@@ -147,9 +147,9 @@ func TestDroppedFrameIsReadFromItsOwnBytes(t *testing.T) {
 	})
 	m.receive(m.sharedFrame(2<<32, setOfNodes(5)))
 	frame := m.sharedFrame(1<<32, setOfNodes(5))
-	h, own, _ := paxos.ParseSealed(frame, m.id.cluster, m.id.group)
+	h, own, _ := wire.ParseSealed(frame, m.id.cluster, m.id.group)
 	got, drop := m.open(&dataplane.Frame{Data: frame}, &h, own)
-	if drop != paxos.DropReplay || !isSame(got, own) {
+	if drop != wire.DropReplay || !isSame(got, own) {
 		t.Errorf("dropped for %q; the messages are in the frame: %v", drop, isSame(got, own))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"wirepaxos/paxos/internal/core/longframe"
 	"wirepaxos/paxos/internal/core/pool"
 	"wirepaxos/paxos/internal/core/thrifty"
+	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/paths"
 	"wirepaxos/paxos/seal"
 )
@@ -201,13 +202,13 @@ func (t *Transport) Deadline() paxos.Time {
 // Observe shows the transport a message that a local node takes, from any sender. Votes and
 // submissions decide which messages may be delayed, and echoes of heartbeats who gets multicast.
 func (t *Transport) Observe(m *paxos.Message) {
-	if m.Kind == paxos.KindHeard || t.policy.CoalesceDelay() > 0 {
+	if m.Kind == wire.KindHeard || t.policy.CoalesceDelay() > 0 {
 		t.observe(m)
 	}
 }
 
 func (t *Transport) observe(m *paxos.Message) {
-	if m.Kind == paxos.KindHeard && m.Sent&multicastBeat != 0 && t.tx.reach.auto {
+	if m.Kind == wire.KindHeard && m.Sent&multicastBeat != 0 && t.tx.reach.auto {
 		t.noteReached(m.From)
 	}
 	t.policy.Observe(t.now, m)

@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // acceptors compares what each acceptor answers with what it received (PROTOCOL.md, P1 to P5):
@@ -98,18 +99,18 @@ func (c *acceptors) onStep(a *Actor, in []paxos.Message, out *paxos.Outbox) {
 	for i := range in {
 		m := &in[i]
 		switch m.Kind {
-		case paxos.KindHeartbeat:
+		case wire.KindHeartbeat:
 			e.receiveLow(m)
-		case paxos.KindMembers:
+		case wire.KindMembers:
 			e.maxLow = max(e.maxLow, m.Low)
-		case paxos.KindAccept:
+		case wire.KindAccept:
 			e.latest = max(e.latest, m.Ballot)
 			e.receiveLow(m)
 			if c.durable && out.Dropped > 0 { // it may have logged a vote that the outbox dropped
 				e.maybe = append(e.maybe, vote{ballot: m.Ballot, instance: m.Instance})
 			}
 			c.checkVote(a, e, m, in[i+1:])
-		case paxos.KindPrepare:
+		case wire.KindPrepare:
 			e.latest = max(e.latest, m.Ballot)
 			c.noteOwner(m)
 			pages = c.checkPromise(a, e, m, pages)
@@ -139,21 +140,21 @@ func (c *acceptors) noteOwner(prepare *paxos.Message) {
 	c.owners[prepare.Ballot] = prepare.FromIncarnation
 }
 
-func isPromise(m paxos.Message) bool { return m.Kind == paxos.KindPromise }
+func isPromise(m paxos.Message) bool { return m.Kind == wire.KindPromise }
 
 func (c *acceptors) onSent(a *Actor, m *paxos.Message) {
 	if a.Role != cluster.Acceptor {
 		return
 	}
-	if m.Kind == paxos.KindPreempted && !a.RolledBack &&
+	if m.Kind == wire.KindPreempted && !a.RolledBack &&
 		(m.Promised < m.Ballot || m.Promised == m.Ballot && !c.reused[m.Ballot]) {
 		c.suite.Fail("preempted", "%v refuses ballot %v because it promised %v, which is no higher",
 			a, m.Ballot, m.Promised)
 	}
 	e := &c.nodes[a.Node]
-	if m.Kind == paxos.KindHeard {
+	if m.Kind == wire.KindHeard {
 		e.clock = max(e.clock, m.Ballot)
-	} else if m.Kind == paxos.KindPromise && m.Promised < e.clock {
+	} else if m.Kind == wire.KindPromise && m.Promised < e.clock {
 		c.suite.Fail("clock", "%v reports the clock of ballot %v, and has answered a heartbeat of %v",
 			a, m.Promised, e.clock)
 	}
@@ -218,7 +219,7 @@ func (e *acceptor) collectVotes(out *paxos.Outbox) {
 	var last *byte
 	for i := range out.After {
 		m := &out.After[i]
-		if m.Kind != paxos.KindAccepted || len(m.Data) == 0 || &m.Data[0] == last {
+		if m.Kind != wire.KindAccepted || len(m.Data) == 0 || &m.Data[0] == last {
 			continue
 		}
 		last = &m.Data[0]
@@ -269,7 +270,7 @@ func (c *acceptors) checkVote(a *Actor, e *acceptor, m *paxos.Message, later []p
 	e.votes[m.Instance] = max(e.votes[m.Instance], m.Ballot)
 	e.promise = max(e.promise, m.Ballot)
 	if slices.ContainsFunc(later, func(x paxos.Message) bool {
-		return x.Kind == paxos.KindAccept && x.Ballot == m.Ballot && x.Instance == m.Instance
+		return x.Kind == wire.KindAccept && x.Ballot == m.Ballot && x.Instance == m.Instance
 	}) {
 		e.unsure = append(e.unsure, before)
 	} else {
@@ -284,7 +285,7 @@ func (c *acceptors) checkPromise(a *Actor, e *acceptor, m *paxos.Message,
 	next := m.Instance
 	for i := range out {
 		p := &out[i]
-		if p.Kind != paxos.KindPromise {
+		if p.Kind != wire.KindPromise {
 			continue
 		}
 		if p.Ballot != m.Ballot || p.To != m.From || p.Instance != next {
@@ -300,7 +301,7 @@ func (c *acceptors) checkPromise(a *Actor, e *acceptor, m *paxos.Message,
 		e.promise, e.surePromise = max(e.promise, p.Ballot), max(e.surePromise, p.Ballot)
 		c.checkPage(a, e, p)
 		next = p.Until
-		if p.Flags&paxos.FlagLast != 0 {
+		if p.Flags&wire.FlagLast != 0 {
 			return out[i+1:]
 		}
 	}
@@ -311,7 +312,7 @@ func (c *acceptors) checkPromise(a *Actor, e *acceptor, m *paxos.Message,
 func (c *acceptors) checkPage(a *Actor, e *acceptor, p *paxos.Message) {
 	reports := p.Data
 	end := paxos.Instance(len(e.votes))
-	if p.Flags&paxos.FlagLast == 0 {
+	if p.Flags&wire.FlagLast == 0 {
 		end = min(end, p.Until)
 	}
 	for i := max(p.Instance, p.Low); i < end; i++ {

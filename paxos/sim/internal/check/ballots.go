@@ -3,6 +3,7 @@ package check
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // ballots checks which ballots proposers use:
@@ -29,8 +30,8 @@ func (c *ballots) onStart(a *Actor) {
 }
 
 func (c *ballots) onSent(a *Actor, m *paxos.Message) {
-	usesBallot := m.Kind == paxos.KindPrepare || m.Kind == paxos.KindAccept ||
-		m.Kind == paxos.KindHeartbeat
+	usesBallot := m.Kind == wire.KindPrepare || m.Kind == wire.KindAccept ||
+		m.Kind == wire.KindHeartbeat
 	if a.Role != cluster.Proposer || !usesBallot {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // script is a suite and a cluster whose messages the test makes up: acceptors 1 to 3, proposers 4
@@ -59,10 +60,10 @@ func (s *script) event(id paxos.NodeID, e paxos.Event) {
 	s.Stepped(s.actor(id), nil, &paxos.Outbox{Events: []paxos.Event{e}}, false)
 }
 
-func ballot(round uint64, id paxos.NodeID) paxos.Ballot { return paxos.MakeBallot(round, id) }
+func ballot(round uint64, id paxos.NodeID) paxos.Ballot { return wire.MakeBallot(round, id) }
 
 func accept(b paxos.Ballot, i paxos.Instance, value string) paxos.Message {
-	return paxos.Message{Kind: paxos.KindAccept, From: b.Proposer(), To: 1, Ballot: b, Instance: i,
+	return paxos.Message{Kind: wire.KindAccept, From: b.Proposer(), To: 1, Ballot: b, Instance: i,
 		Total: uint32(len(value)), Data: []byte(value)}
 }
 
@@ -70,7 +71,7 @@ func accepted(b paxos.Ballot, i paxos.Instance) paxos.Message {
 	data := make([]byte, 16)
 	binary.LittleEndian.PutUint64(data, uint64(i))
 	data[8] = 1
-	return paxos.Message{Kind: paxos.KindAccepted, Ballot: b, Data: data}
+	return paxos.Message{Kind: wire.KindAccepted, Ballot: b, Data: data}
 }
 
 // letIn returns the batch of a change that gives a node another join epoch.
@@ -82,13 +83,13 @@ func letIn(epoch paxos.Epoch, id paxos.NodeID, identity uint64) string {
 }
 
 func prepare(b paxos.Ballot) paxos.Message {
-	return paxos.Message{Kind: paxos.KindPrepare, From: b.Proposer(), Ballot: b}
+	return paxos.Message{Kind: wire.KindPrepare, From: b.Proposer(), Ballot: b}
 }
 
 // promise returns a last page that reports one instance, or none if value is empty.
 func promise(b paxos.Ballot, i paxos.Instance, at paxos.Ballot, value string) paxos.Message {
-	m := paxos.Message{Kind: paxos.KindPromise, To: b.Proposer(), Ballot: b, Until: 8,
-		Flags: paxos.FlagLast}
+	m := paxos.Message{Kind: wire.KindPromise, To: b.Proposer(), Ballot: b, Until: 8,
+		Flags: wire.FlagLast}
 	if value != "" {
 		m.Data = make([]byte, 32)
 		le := binary.LittleEndian
@@ -125,20 +126,20 @@ func (s *script) submits(sequence uint64, value string) {
 }
 
 func (s *script) hears(id paxos.NodeID, low paxos.Instance) {
-	s.step(id, []paxos.Message{{Kind: paxos.KindHeartbeat, Low: low}})
+	s.step(id, []paxos.Message{{Kind: wire.KindHeartbeat, Low: low}})
 }
 
 func (s *script) hi(id paxos.NodeID, delivered paxos.Instance) {
-	s.step(id, nil, paxos.Message{Kind: paxos.KindHi, Instance: delivered})
+	s.step(id, nil, paxos.Message{Kind: wire.KindHi, Instance: delivered})
 }
 
 func (s *script) beats(id paxos.NodeID, b paxos.Ballot, low paxos.Instance) {
-	s.step(id, nil, paxos.Message{Kind: paxos.KindHeartbeat, Ballot: b, Low: low})
+	s.step(id, nil, paxos.Message{Kind: wire.KindHeartbeat, Ballot: b, Low: low})
 }
 
 // answers makes an acceptor answer a heartbeat.
 func (s *script) answers(id paxos.NodeID, b paxos.Ballot) {
-	s.step(id, nil, paxos.Message{Kind: paxos.KindHeard, Ballot: b})
+	s.step(id, nil, paxos.Message{Kind: wire.KindHeard, Ballot: b})
 }
 
 // ruleTests break each rule, and show similar cases that are right.
@@ -206,7 +207,7 @@ var ruleTests = []struct {
 		s.step(5, nil, high)
 		told := accepted(ballot(1, 4), 0)
 		page := promise(ballot(2, 5), 0, ballot(1, 4), "a")
-		s.step(1, []paxos.Message{low, {Kind: paxos.KindRepeat}, prepare(ballot(2, 5)), high, low},
+		s.step(1, []paxos.Message{low, {Kind: wire.KindRepeat}, prepare(ballot(2, 5)), high, low},
 			told, accepted(ballot(1, 4), 0), page, accepted(ballot(2, 5), 0))
 	}},
 	{"a refusal, a promise and then a vote for the accept that comes again", "", func(s *script) {
@@ -243,11 +244,11 @@ var ruleTests = []struct {
 		s.choose(ballot(1, 4), 0, "a")
 	}},
 	{"a refusal without the promise", "preempted", func(s *script) {
-		s.step(1, nil, paxos.Message{Kind: paxos.KindPreempted, Ballot: ballot(1, 4),
+		s.step(1, nil, paxos.Message{Kind: wire.KindPreempted, Ballot: ballot(1, 4),
 			Promised: ballot(1, 4)})
 	}},
 	{"a refusal for a promise", "", func(s *script) {
-		s.step(1, nil, paxos.Message{Kind: paxos.KindPreempted, Ballot: ballot(1, 4),
+		s.step(1, nil, paxos.Message{Kind: wire.KindPreempted, Ballot: ballot(1, 4),
 			Promised: ballot(2, 5)})
 	}},
 	{"a vote beyond the window", "window", func(s *script) { s.choose(ballot(1, 4), 8, "a") }},
@@ -427,7 +428,7 @@ func TestTrimWantsTwoDisks(t *testing.T) {
 // value.
 func TestFragments(t *testing.T) {
 	piece := func(offset uint32, data string) paxos.Message {
-		return paxos.Message{Kind: paxos.KindAccept, Ballot: ballot(1, 4), Offset: offset, Total: 6,
+		return paxos.Message{Kind: wire.KindAccept, Ballot: ballot(1, 4), Offset: offset, Total: 6,
 			Data: []byte(data)}
 	}
 	s := newScript()

@@ -3,6 +3,7 @@ package check
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // choice checks what a proposer proposes after phase 1 ("Paxos Made Simple", section 2.2, P2c;
@@ -52,7 +53,7 @@ func (c *choice) onStep(a *Actor, in []paxos.Message, _ *paxos.Outbox) {
 	}
 	for i := range in {
 		m := &in[i]
-		if k := c.ledger.acceptors[m.From]; m.Kind == paxos.KindPromise && k >= 0 &&
+		if k := c.ledger.acceptors[m.From]; m.Kind == wire.KindPromise && k >= 0 &&
 			m.Ballot.Proposer() == a.Node {
 			c.proposers[a.Node].receive(m, int(k), c.durable)
 		}
@@ -87,7 +88,7 @@ func (p *phase1) receive(m *paxos.Message, k int, durable bool) {
 		e.reports = append(e.reports, r)
 	}
 	p.reports += len(e.reports) - before
-	e.pages = append(e.pages, page{m.Instance, m.Until, m.Flags&paxos.FlagLast != 0})
+	e.pages = append(e.pages, page{m.Instance, m.Until, m.Flags&wire.FlagLast != 0})
 }
 
 // about returns what the acceptor reported for an instance, with ballot 0 if it had not voted
@@ -107,7 +108,7 @@ func (e *promised) about(i paxos.Instance) (r report, isPromised bool) {
 // onSent checks each Accept, which the ledger has recorded by now.
 func (c *choice) onSent(a *Actor, m *paxos.Message) {
 	p := &c.proposers[a.Node]
-	if m.Kind != paxos.KindAccept || a.Role != cluster.Proposer || m.Ballot != p.ballot ||
+	if m.Kind != wire.KindAccept || a.Role != cluster.Proposer || m.Ballot != p.ballot ||
 		p.reports == 0 || p.checked == m.Instance+1 {
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // clock checks the replicated clock's timestamps on delivered values (PROTOCOL.md, "Time"):
@@ -74,7 +75,7 @@ func (c *clock) onDelivered(a *Actor, d *paxos.Delivery) {
 			a, d.Position, d.Time, c.times[d.Position-1])
 	}
 	now := c.now()
-	if ran := d.Time - fastest(now) - c.ahead; ran >= int64(paxos.Tick) {
+	if ran := d.Time - fastest(now) - c.ahead; ran >= int64(wire.Tick) {
 		c.suite.Fail("time ahead",
 			"%v delivered position %d at %d ns of the log, which is %d ns more than have passed since an earlier value was submitted",
 			a, d.Position, d.Time, ran)
@@ -97,9 +98,9 @@ func (c *clock) onDelivered(a *Actor, d *paxos.Delivery) {
 func (c *clock) onEnd(*End) {
 	ran, passed := c.last.time-c.first.time, c.last.at-c.first.at
 	if ran == 0 {
-		passed = max(c.last.at-c.began-900*int64(paxos.Tick), 0)
+		passed = max(c.last.at-c.began-900*int64(wire.Tick), 0)
 	}
-	if passed > 100*int64(paxos.Tick) && ran < passed/2 {
+	if passed > 100*int64(wire.Tick) && ran < passed/2 {
 		c.suite.Fail("time stands", "while one proposer led for %d ns, the log's clock ran for %d ns",
 			passed, ran)
 	}

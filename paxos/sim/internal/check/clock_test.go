@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // clockScript tells a clock checker of values 1, 2 and so on.
@@ -12,7 +13,7 @@ type clockScript struct {
 	now int64
 }
 
-const ms = int64(paxos.Tick)
+const ms = int64(wire.Tick)
 
 func (s *clockScript) submits(at int64, value uint64) {
 	s.now = at * ms

@@ -1,6 +1,9 @@
 package check
 
-import "wirepaxos/paxos"
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
+)
 
 // checkJoinEpochs checks the join epoch of received frames (PROTOCOL.md, M4):
 //
@@ -10,7 +13,7 @@ import "wirepaxos/paxos"
 func (s *Suite) checkJoinEpochs(a *Actor, in []paxos.Message) {
 	for i := range in {
 		m := &in[i]
-		lost := m.Kind == paxos.KindRefused && m.Reason == paxos.ReasonAmnesia
+		lost := m.Kind == wire.KindRefused && m.Reason == wire.ReasonAmnesia
 		if lost && m.FromSeat != 0 || revealing[m.Kind] && m.FromSeat == 0 {
 			s.Fail("frame", "%v gets %v of acceptor %d under seat %d, under which it was not made",
 				a, m.Kind, m.From, m.FromSeat)

@@ -3,6 +3,8 @@ package check
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // isolation checks that a learner that hears no leader asks not to be waited for (PROTOCOL.md,
@@ -39,9 +41,9 @@ func (c *isolation) onStep(a *Actor, in []paxos.Message) {
 	}
 	for i := range in {
 		switch m := &in[i]; {
-		case m.Kind == paxos.KindHeartbeat && m.Flags&paxos.FlagAway != 0:
-			l.since = a.Now + paxos.IdlePause(c.timeout)
-		case m.Kind == paxos.KindHeartbeat, m.Kind == paxos.KindAccept:
+		case m.Kind == wire.KindHeartbeat && m.Flags&wire.FlagAway != 0:
+			l.since = a.Now + election.IdlePause(c.timeout)
+		case m.Kind == wire.KindHeartbeat, m.Kind == wire.KindAccept:
 			l.since = max(l.since, a.Now)
 		}
 	}
@@ -57,8 +59,8 @@ func (c *isolation) onStep(a *Actor, in []paxos.Message) {
 // answers messages before it checks its timers.
 func (c *isolation) onSent(a *Actor, m *paxos.Message) {
 	l := &c.learners[a.Node]
-	if a.Role == cluster.Learner && m.Kind == paxos.KindHi && l.steps > 1 &&
-		m.Flags&paxos.FlagAway == 0 {
+	if a.Role == cluster.Learner && m.Kind == wire.KindHi && l.steps > 1 &&
+		m.Flags&wire.FlagAway == 0 {
 		c.suite.Fail("isolation", "%v has heard no leader for %d µs, and its Hi has no flag away",
 			a, (a.Now-l.since)/1000)
 	}

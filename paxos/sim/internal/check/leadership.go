@@ -5,6 +5,8 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/election"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // leadership checks that leaders step down in time and are left alone while they work (PROTOCOL.md,
@@ -100,7 +102,7 @@ func (c *leadership) onStep(a *Actor, in []paxos.Message, _ *paxos.Outbox) {
 			c.proposerReceives(a, m)
 		case cluster.Acceptor:
 			if k := c.index[a.Node]; k >= 0 && c.acceptors[k].leader != m.Ballot &&
-				(m.Kind == paxos.KindHeartbeat || m.Kind == paxos.KindAccept) {
+				(m.Kind == wire.KindHeartbeat || m.Kind == wire.KindAccept) {
 				c.acceptors[k] = following{leader: m.Ballot, last: longAgo}
 			}
 		}
@@ -110,16 +112,16 @@ func (c *leadership) onStep(a *Actor, in []paxos.Message, _ *paxos.Outbox) {
 func (c *leadership) proposerReceives(a *Actor, m *paxos.Message) {
 	p := &c.proposers[a.Node]
 	switch k := c.index[m.From]; {
-	case m.Kind == paxos.KindHandover, m.Kind == paxos.KindMembers:
+	case m.Kind == wire.KindHandover, m.Kind == wire.KindMembers:
 		p.asked = true
-	case m.Kind == paxos.KindHeard && k >= 0 && m.Ballot == p.ballot &&
+	case m.Kind == wire.KindHeard && k >= 0 && m.Ballot == p.ballot &&
 		m.Ballot.Proposer() == a.Node:
 		if m.Sent > p.answered[k] {
 			p.answered[k], p.slowest = m.Sent, max(p.slowest, c.now()-p.behind-m.Sent)
 		}
-	case m.Kind == paxos.KindRefused && m.Reason == paxos.ReasonNone && k >= 0:
+	case m.Kind == wire.KindRefused && m.Reason == wire.ReasonNone && k >= 0:
 		p.waiting[k] = a.Now
-	case m.Kind == paxos.KindProbed:
+	case m.Kind == wire.KindProbed:
 		p.stalest = max(p.stalest, c.now()-p.behind-m.Sent)
 	}
 }
@@ -130,16 +132,16 @@ func (c *leadership) onSent(a *Actor, m *paxos.Message) {
 	}
 	isOwn := a.Role == cluster.Proposer && m.Ballot.Proposer() == a.Node
 	switch k := c.index[a.Node]; {
-	case m.Kind == paxos.KindHeard && a.Role == cluster.Acceptor && k >= 0:
-		if m.Flags&paxos.FlagGap == 0 { // else it wakes the leader
+	case m.Kind == wire.KindHeard && a.Role == cluster.Acceptor && k >= 0:
+		if m.Flags&wire.FlagGap == 0 { // else it wakes the leader
 			c.acceptors[k].answer(m.Ballot, c.now(), c.timeout)
 		}
-	case m.Kind == paxos.KindProbe:
+	case m.Kind == wire.KindProbe:
 		c.proposers[a.Node].behind = c.now() - m.Sent
-	case m.Kind == paxos.KindHeartbeat && isOwn:
+	case m.Kind == wire.KindHeartbeat && isOwn:
 		c.proposers[a.Node].behind = c.now() - m.Sent
 		c.checkContact(a, m)
-	case m.Kind == paxos.KindPrepare && isOwn:
+	case m.Kind == wire.KindPrepare && isOwn:
 		c.checkUndisturbed(a, m)
 	}
 }
@@ -177,9 +179,9 @@ func (c *leadership) checkContact(a *Actor, m *paxos.Message) {
 	timeout := max(c.longest, p.slowest)
 	contact := answered[voters.size-voters.quorum()]
 	if contact <= p.idleAt+1 { // multicast may add 1 to a heartbeat's time
-		contact += paxos.IdlePause(c.timeout)
+		contact += election.IdlePause(c.timeout)
 	}
-	if m.Flags&paxos.FlagAway != 0 {
+	if m.Flags&wire.FlagAway != 0 {
 		p.idleAt = sent
 	}
 	if silence := sent - contact; silence > maxSilence*timeout {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Proposer 4 leads. The leader timeout is 100.
@@ -11,11 +12,11 @@ import (
 var led = ballot(2, 4)
 
 func beat(sent int64) paxos.Message {
-	return paxos.Message{Kind: paxos.KindHeartbeat, From: 4, Ballot: led, Sent: sent}
+	return paxos.Message{Kind: wire.KindHeartbeat, From: 4, Ballot: led, Sent: sent}
 }
 
 func heard(by paxos.NodeID, sent int64) paxos.Message {
-	return paxos.Message{Kind: paxos.KindHeard, From: by, To: 4, Ballot: led,
+	return paxos.Message{Kind: wire.KindHeard, From: by, To: 4, Ballot: led,
 		Sent: sent}
 }
 
@@ -118,10 +119,10 @@ var leadershipTests = []struct {
 	}, ""},
 	{"a handover", func(s *script) {
 		hear(s, 200, 10, 1, 2)
-		s.step(5, []paxos.Message{{Kind: paxos.KindHandover, From: 4, Ballot: led}}, begin)
+		s.step(5, []paxos.Message{{Kind: wire.KindHandover, From: 4, Ballot: led}}, begin)
 	}, ""},
 	{"after a handover", func(s *script) {
-		s.step(5, []paxos.Message{{Kind: paxos.KindHandover, From: 4, Ballot: led}})
+		s.step(5, []paxos.Message{{Kind: wire.KindHandover, From: 4, Ballot: led}})
 		hear(s, 200, 10, 1, 2)
 		s.step(5, nil, begin)
 	}, "undisturbed"},

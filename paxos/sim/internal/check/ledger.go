@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // ledger records for each instance and ballot which value was proposed and who voted for it, and so
@@ -115,14 +116,14 @@ func (l *ledger) onStep(*Actor, []paxos.Message, *paxos.Outbox) { l.last = accep
 
 func (l *ledger) onSent(a *Actor, m *paxos.Message) {
 	switch m.Kind {
-	case paxos.KindAccept:
+	case wire.KindAccept:
 		l.propose(a, m)
-	case paxos.KindStored:
+	case wire.KindStored:
 		if a.Role == cluster.Acceptor {
 			l.propose(a, m)
 			l.vote(a, m.Ballot, m.Instance)
 		}
-	case paxos.KindAccepted:
+	case wire.KindAccepted:
 		eachRange(m.Data, func(first paxos.Instance, count uint32) {
 			if first >= unreachable || count > unreachable {
 				l.suite.Fail("votes", "%v says that it accepted %d instances from %d on", a, count,
@@ -152,7 +153,7 @@ func (l *ledger) propose(a *Actor, m *paxos.Message) {
 	}
 	p := l.find(m.Ballot, m.Instance)
 	if p == nil {
-		if m.Kind == paxos.KindStored {
+		if m.Kind == wire.KindStored {
 			l.suite.Fail("votes",
 				"%v stored a value with ballot %v in instance %d that was never proposed",
 				a, m.Ballot, m.Instance)

@@ -3,6 +3,7 @@ package check
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // persistence checks the two lists of an acceptor's outbox:
@@ -16,8 +17,8 @@ type persistence struct {
 // revealing lists the kinds that reveal what an acceptor must remember after a restart. Heard and
 // Probed are among them because an acceptor whose disk hangs must not keep a leader in office.
 var revealing = [256]bool{
-	paxos.KindPromise: true, paxos.KindAccepted: true, paxos.KindStored: true,
-	paxos.KindHeard: true, paxos.KindProbed: true,
+	wire.KindPromise: true, wire.KindAccepted: true, wire.KindStored: true,
+	wire.KindHeard: true, wire.KindProbed: true,
 }
 
 func (c *persistence) onStep(a *Actor, _ []paxos.Message, out *paxos.Outbox) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // A vote must wait for the disk; a refusal need not.
@@ -14,8 +15,8 @@ func TestVotesWaitForTheDisk(t *testing.T) {
 		rule string
 	}{
 		{paxos.Outbox{Now: vote}, "persistence"},
-		{paxos.Outbox{Now: []paxos.Message{{Kind: paxos.KindHeard}}}, "persistence"},
-		{paxos.Outbox{Now: []paxos.Message{{Kind: paxos.KindRefused}}, After: vote}, ""},
+		{paxos.Outbox{Now: []paxos.Message{{Kind: wire.KindHeard}}}, "persistence"},
+		{paxos.Outbox{Now: []paxos.Message{{Kind: wire.KindRefused}}, After: vote}, ""},
 	} {
 		s := newScript()
 		s.step(4, nil, accept(ballot(1, 4), 0, "value"))

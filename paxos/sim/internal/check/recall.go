@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // recall checks the rollback detection of a restarted acceptor (PROTOCOL.md, W5):
@@ -44,12 +45,12 @@ func (c *recall) onStep(a *Actor, in []paxos.Message) {
 	}
 	for i := range in {
 		m := &in[i]
-		if m.Kind != paxos.KindWord || m.Token != uint64(a.Incarnation) || r.answered.Has(m.From) {
+		if m.Kind != wire.KindWord || m.Token != uint64(a.Incarnation) || r.answered.Has(m.From) {
 			continue
 		}
 		r.answered |= paxos.SetOf(m.From)
 		joinEpoch := paxos.Epoch(m.Generation)
-		isLater := m.Sequence > a.Logged && m.Flags&paxos.FlagValues == 0 // else it is recorded: W6
+		isLater := m.Sequence > a.Logged && m.Flags&wire.FlagValues == 0 // else it is recorded: W6
 		if joinEpoch > r.joinEpoch || (joinEpoch == r.joinEpoch && isLater) {
 			r.provedBy = m.From
 		}

@@ -3,6 +3,7 @@ package check
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // registration checks how often learners register (PROTOCOL.md, "Registration"):
@@ -40,7 +41,7 @@ func (c *registration) onStep(a *Actor, in []paxos.Message, _ *paxos.Outbox) {
 	for i := range in {
 		m := &in[i]
 		r := &c.pairs[a.Node][m.From]
-		isAnswer := m.Kind == paxos.KindOK && m.Flags&paxos.FlagClient == 0 && m.Question == 0
+		isAnswer := m.Kind == wire.KindOK && m.Flags&wire.FlagClient == 0 && m.Question == 0
 		if isAnswer && (r.learner != a.Incarnation || r.other != m.FromIncarnation) {
 			*r = registered{learner: a.Incarnation, other: m.FromIncarnation, countedAt: c.now()}
 		}
@@ -49,8 +50,8 @@ func (c *registration) onStep(a *Actor, in []paxos.Message, _ *paxos.Outbox) {
 
 func (c *registration) onSent(a *Actor, m *paxos.Message) {
 	// Hi with other flags or a challenge renews, or answers a challenge.
-	const always = paxos.FlagValues | paxos.FlagPlain
-	if a.Role != cluster.Learner || m.Kind != paxos.KindHi || m.Flags&^always != 0 ||
+	const always = wire.FlagValues | wire.FlagPlain
+	if a.Role != cluster.Learner || m.Kind != wire.KindHi || m.Flags&^always != 0 ||
 		m.Question != 0 || m.To >= paxos.MaxNodes {
 		return
 	}

@@ -4,11 +4,12 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 func TestRegistration(t *testing.T) {
-	ok := paxos.Message{Kind: paxos.KindOK, From: 1, FromIncarnation: 100}
-	hi := paxos.Message{Kind: paxos.KindHi, To: 1}
+	ok := paxos.Message{Kind: wire.KindOK, From: 1, FromIncarnation: 100}
+	hi := paxos.Message{Kind: wire.KindHi, To: 1}
 	for _, x := range []struct {
 		what   string
 		play   func(s *script)
@@ -42,7 +43,7 @@ func TestRegistration(t *testing.T) {
 		{"updates", func(s *script) {
 			s.step(6, []paxos.Message{ok})
 			update := hi
-			update.Flags = paxos.FlagUpdate
+			update.Flags = wire.FlagUpdate
 			for range 100 {
 				s.step(6, nil, update)
 			}

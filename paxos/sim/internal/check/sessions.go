@@ -8,6 +8,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // sessions keeps its own table of client sessions (PROTOCOL.md, "Sessions"), from the chosen
@@ -247,7 +248,7 @@ func (c *sessions) onSent(a *Actor, m *paxos.Message) {
 		return
 	}
 	switch m.Kind {
-	case paxos.KindReply:
+	case wire.KindReply:
 		c.catchUp()
 		eachReply(m.Data, func(client paxos.ClientID, first uint64, count uint16,
 			status paxos.Status, generation uint32) {
@@ -258,7 +259,7 @@ func (c *sessions) onSent(a *Actor, m *paxos.Message) {
 				}
 			}
 		})
-	case paxos.KindSession:
+	case wire.KindSession:
 		c.catchUp()
 		c.checkSession(a, m)
 	}

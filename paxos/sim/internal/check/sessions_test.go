@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // sessionScript has learners with room for two sessions, which expire after four instances without
@@ -25,9 +26,9 @@ func newSessionScript() *sessionScript {
 	return &sessionScript{script: s}
 }
 
-// wire encodes a value of a batch.
-func wire(client paxos.ClientID, kind paxos.ValueKind, generation uint32, sequence, oldest uint64,
-	data string) string {
+// wireValue encodes a value of a batch.
+func wireValue(client paxos.ClientID, kind paxos.ValueKind, generation uint32,
+	sequence, oldest uint64, data string) string {
 	b := make([]byte, 24)
 	le := binary.LittleEndian
 	le.PutUint32(b, uint32(len(data))|8<<24|uint32(kind)<<30)
@@ -39,12 +40,12 @@ func wire(client paxos.ClientID, kind paxos.ValueKind, generation uint32, sequen
 
 // opens makes an open chosen, which carries a token and the expected generation.
 func (s *sessionScript) opens(client paxos.ClientID, token byte, expected uint32) {
-	s.chooses(wire(client, paxos.ValueOpen, expected, 0, 0,
+	s.chooses(wireValue(client, paxos.ValueOpen, expected, 0, 0,
 		string([]byte{token, 0, 0, 0, 0, 0, 0, 0})))
 }
 
 func (s *sessionScript) closes(client paxos.ClientID, generation uint32) {
-	s.chooses(wire(client, paxos.ValueClose, generation, 0, 0, ""))
+	s.chooses(wireValue(client, paxos.ValueClose, generation, 0, 0, ""))
 }
 
 func (s *sessionScript) chooses(batch string) paxos.Instance {
@@ -63,7 +64,7 @@ func (s *sessionScript) submitted(client paxos.ClientID, generation uint32,
 
 func (s *sessionScript) again(client paxos.ClientID, generation uint32,
 	sequence uint64) paxos.Instance {
-	return s.chooses(wire(client, paxos.ValueData, generation, sequence, sequence, "v"))
+	return s.chooses(wireValue(client, paxos.ValueData, generation, sequence, sequence, "v"))
 }
 
 func (s *sessionScript) deliver(position uint64, i paxos.Instance, client paxos.ClientID,
@@ -89,14 +90,14 @@ func (s *sessionScript) replies(client paxos.ClientID, generation uint32, sequen
 	le.PutUint64(b[8:], sequence)
 	le.PutUint32(b[16:], 1|uint32(status)<<16)
 	le.PutUint32(b[20:], generation)
-	s.step(6, nil, paxos.Message{Kind: paxos.KindReply, Data: b})
+	s.step(6, nil, paxos.Message{Kind: wire.KindReply, Data: b})
 }
 
 // answers makes a learner answer an open or a close.
 func (s *sessionScript) answers(client paxos.ClientID, token uint64, status paxos.Status,
 	generation uint32, next uint64) {
 	s.step(6, nil, paxos.Message{
-		Kind: paxos.KindSession, Client: client, Token: token, Status: status,
+		Kind: wire.KindSession, Client: client, Token: token, Status: status,
 		Generation: generation, Sequence: next,
 	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // timeSource checks which clock a new leader continues (PROTOCOL.md, T3). It finds a wrong one
@@ -47,7 +48,7 @@ func (c *timeSource) onStep(a *Actor, in []paxos.Message) {
 		return
 	}
 	for i := range in {
-		if m := &in[i]; m.Kind == paxos.KindPromise && m.Ballot == p.ballot {
+		if m := &in[i]; m.Kind == wire.KindPromise && m.Ballot == p.ballot {
 			p.list = append(p.list, clockReport{m.From, m.Promised, m.Age - a.Now, a.Now})
 		}
 	}
@@ -56,10 +57,10 @@ func (c *timeSource) onStep(a *Actor, in []paxos.Message) {
 // onSent checks the first heartbeat of each ballot.
 func (c *timeSource) onSent(a *Actor, m *paxos.Message) {
 	p := &c.proposers[a.Node]
-	if m.Kind == paxos.KindPrepare && m.Ballot > p.ballot {
+	if m.Kind == wire.KindPrepare && m.Ballot > p.ballot {
 		*p = clockReports{ballot: m.Ballot, list: p.list[:0]}
 	}
-	if m.Kind != paxos.KindHeartbeat || m.Ballot != p.ballot || p.checked || a.Misled {
+	if m.Kind != wire.KindHeartbeat || m.Ballot != p.ballot || p.checked || a.Misled {
 		return
 	}
 	p.checked = true

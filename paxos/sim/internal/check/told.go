@@ -1,6 +1,9 @@
 package check
 
-import "wirepaxos/paxos"
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
+)
 
 // told is what an acceptor has told others that it promised and accepted.
 type told struct {
@@ -18,15 +21,15 @@ func (t *told) voteIn(i paxos.Instance) paxos.Ballot {
 // add records what a message says. A Promise also says how the acceptor voted.
 func (t *told) add(m *paxos.Message) {
 	switch m.Kind {
-	case paxos.KindPromise:
+	case wire.KindPromise:
 		t.promise = max(t.promise, m.Ballot)
 		for data := m.Data; len(data) >= reportSize; data = data[reportSize:] {
 			r := reportAt(data)
 			t.vote(r.instance, r.ballot)
 		}
-	case paxos.KindStored:
+	case wire.KindStored:
 		t.vote(m.Instance, m.Ballot)
-	case paxos.KindAccepted:
+	case wire.KindAccepted:
 		eachRange(m.Data, func(first paxos.Instance, count uint32) {
 			for k := range paxos.Instance(count) {
 				t.vote(first+k, m.Ballot)

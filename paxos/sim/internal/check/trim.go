@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // trim checks the low watermark of proposers:
@@ -51,25 +52,25 @@ func (c *trim) onEvent(a *Actor, e *paxos.Event) {
 }
 
 func (c *trim) onSent(a *Actor, m *paxos.Message) {
-	if led := &c.led[a.Node]; m.Kind == paxos.KindHeartbeat && m.Ballot != led[0] {
+	if led := &c.led[a.Node]; m.Kind == wire.KindHeartbeat && m.Ballot != led[0] {
 		led[0], led[1] = m.Ballot, led[0]
 	}
 	switch {
-	case a.Role == cluster.Learner && m.Kind == paxos.KindHi:
+	case a.Role == cluster.Learner && m.Kind == wire.KindHi:
 		c.delivered[a.Node] = max(c.delivered[a.Node], m.Instance)
-		if m.Flags&paxos.FlagAway == 0 {
+		if m.Flags&wire.FlagAway == 0 {
 			c.kept[a.Node] = max(c.kept[a.Node], m.Instance)
 		}
-	case a.Role == cluster.Learner && m.Kind == paxos.KindDelete:
+	case a.Role == cluster.Learner && m.Kind == wire.KindDelete:
 		c.gone[a.Node] = true
-	case a.Role == cluster.Acceptor && m.Kind == paxos.KindHeard:
+	case a.Role == cluster.Acceptor && m.Kind == wire.KindHeard:
 		if c.heard[m.Ballot] == nil {
 			c.heard[m.Ballot] = &[paxos.MaxNodes]paxos.Epoch{}
 		}
 		c.heard[m.Ballot][a.Node] = a.Seat
 	case m.Low <= c.low:
 	case a.Role == cluster.Proposer &&
-		(m.Kind == paxos.KindAccept || m.Kind == paxos.KindHeartbeat):
+		(m.Kind == wire.KindAccept || m.Kind == wire.KindHeartbeat):
 		old, open := c.ledger.members(c.low), c.ledger.members(max(c.low, c.ledger.read))
 		if n := c.answered(a, old); n < old.quorum() && c.answered(a, open) < open.quorum() {
 			c.suite.Fail("kept", "%v trims below %d, but only %d acceptors have answered it",

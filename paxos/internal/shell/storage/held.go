@@ -1,8 +1,9 @@
-package paxos
+package storage
 
 import (
 	"math/bits"
 
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/ring"
 )
 
@@ -10,7 +11,7 @@ import (
 // their Data, because the acceptor's memory changes in its next step. When it is full it drops and
 // counts messages, as the network might.
 type Held struct {
-	messages []Message
+	messages []paxos.Message
 	waits    []wait // of each message
 	first    int    // index of the oldest waiting message
 	data     ring.Ring
@@ -25,7 +26,7 @@ type wait struct {
 
 // NewHeld allocates a queue for a number of messages, with at least size bytes for their Data.
 func NewHeld(messages, size int) *Held {
-	return &Held{messages: make([]Message, 0, messages), waits: make([]wait, 0, messages),
+	return &Held{messages: make([]paxos.Message, 0, messages), waits: make([]wait, 0, messages),
 		data: ring.New(1 << bits.Len(uint(max(size, 64)-1)))}
 }
 
@@ -36,7 +37,7 @@ func (h *Held) Len() int { return len(h.messages) - h.first }
 func (h *Held) Position() uint64 { return h.waits[h.first].position }
 
 // Hold keeps copies of messages until the log is on disk up to a position, which never decreases.
-func (h *Held) Hold(list []Message, position uint64) {
+func (h *Held) Hold(list []paxos.Message, position uint64) {
 	if len(h.messages)+len(list) > cap(h.messages) {
 		n := copy(h.messages, h.messages[h.first:])
 		copy(h.waits, h.waits[h.first:])
@@ -73,7 +74,7 @@ func sameMemory(a, b []byte) bool {
 
 // Take removes and returns the messages that waited for at most this WAL position. They are valid
 // until the next Hold, and their Data until the next Take.
-func (h *Held) Take(written uint64) []Message {
+func (h *Held) Take(written uint64) []paxos.Message {
 	h.data.Release()
 	from := h.first
 	for h.first < len(h.messages) && h.waits[h.first].position <= written {

@@ -1,9 +1,12 @@
-package paxos
+package storage
 
 import (
 	"bytes"
 	"math/rand/v2"
 	"testing"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 // Messages leave in their order, unchanged, and none before the log is where it must be.
@@ -11,7 +14,7 @@ func TestHeldMessages(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	h := NewHeld(50, 1<<12)
 	type kept struct {
-		m        Message
+		m        paxos.Message
 		position uint64
 	}
 	var want []kept
@@ -19,11 +22,12 @@ func TestHeldMessages(t *testing.T) {
 	memory := make([]byte, 300)
 	for range 20000 {
 		position += r.Uint64N(3)
-		var list []Message
+		var list []paxos.Message
 		for range r.IntN(6) {
-			m := Message{Kind: KindAccepted, Ballot: Ballot(r.Uint64()), Data: memory[:r.IntN(300)]}
+			m := paxos.Message{Kind: wire.KindAccepted, Ballot: paxos.Ballot(r.Uint64()),
+				Data: memory[:r.IntN(300)]}
 			for range 1 + r.IntN(3) { // to several nodes
-				m.To = NodeID(r.IntN(8))
+				m.To = paxos.NodeID(r.IntN(8))
 				list = append(list, m)
 			}
 		}
@@ -63,10 +67,10 @@ func TestHeldMessages(t *testing.T) {
 // What left stays readable until the next Take: roles of the same loop read it in that cycle.
 func TestHeldDataStaysForACycle(t *testing.T) {
 	h := NewHeld(8, 64)
-	h.Hold([]Message{{Data: []byte("first")}}, 1)
+	h.Hold([]paxos.Message{{Data: []byte("first")}}, 1)
 	m := h.Take(1)[0]
-	h.Hold([]Message{{Data: make([]byte, 16)}}, 2)
-	h.Hold([]Message{{Data: make([]byte, 16)}}, 2) // there is no room for it
+	h.Hold([]paxos.Message{{Data: make([]byte, 16)}}, 2)
+	h.Hold([]paxos.Message{{Data: make([]byte, 16)}}, 2) // there is no room for it
 	if string(m.Data) != "first" || h.Lost != 1 {
 		t.Errorf("%q, %d lost", m.Data, h.Lost)
 	}
