@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"wirepaxos/bench"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -51,7 +52,7 @@ func TestStateDir(t *testing.T) {
 // A log in memory is not durable: the report says so, and what to do.
 func TestVolatileStateDir(t *testing.T) {
 	onDisk, inMemory := t.TempDir(), "/dev/shm"
-	if cluster.Volatile(onDisk) || !cluster.Volatile(inMemory) {
+	if sys.Volatile(onDisk) || !sys.Volatile(inMemory) {
 		t.Skipf("needs %s on a disk and %s in memory", onDisk, inMemory)
 	}
 	inMemory, err := os.MkdirTemp(inMemory, "wirepaxos-test-")

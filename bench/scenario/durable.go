@@ -12,6 +12,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/wal"
@@ -77,7 +78,7 @@ func checkDisk(dir string) error {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return fmt.Errorf("state-dir %s: there is no such directory", dir)
 	}
-	if cluster.Volatile(dir) {
+	if sys.Volatile(dir) {
 		return fmt.Errorf("state-dir %s is in memory, where nothing is durable: name a directory "+
 			"on a disk", dir)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -46,7 +47,7 @@ func TestTryOnDisk(t *testing.T) {
 // Where no log is durable, the scenario is refused alone, and skipped among others.
 func TestDurableInMemory(t *testing.T) {
 	o := Options{StateDir: "/dev/shm", Transports: []string{"mem"}, Rounds: 1}
-	if !cluster.Volatile(o.StateDir) {
+	if !sys.Volatile(o.StateDir) {
 		t.Skipf("needs %s in memory", o.StateDir)
 	}
 	const why = "state-dir /dev/shm is in memory"

@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/cluster"
 )
 
@@ -74,7 +75,7 @@ func (c *comparison) plan(list []listedPeer, sets []coreSet) (all []*Scenario, e
 	var aims []*Scenario
 	for _, c.cores = range sets {
 		for _, c.row = range rows {
-			if c.row.durable && cluster.Volatile(os.TempDir()) {
+			if c.row.durable && sys.Volatile(os.TempDir()) {
 				err := fmt.Errorf("durable: %s is in memory, where nothing is durable: set TMPDIR "+
 					"to a directory on a disk", os.TempDir())
 				if !c.Aims || c.Rows != nil {

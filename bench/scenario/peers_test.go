@@ -19,8 +19,8 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/sys"
 	"wirepaxos/internal/topology"
-	"wirepaxos/paxos/cluster"
 )
 
 func TestSpreadOver(t *testing.T) {
@@ -137,7 +137,7 @@ func TestRowsOfTheAims(t *testing.T) {
 // The aims offer half of etcd/raft's peak even if we are slower, and judge no other rate.
 func TestRateOfTheOpenLoop(t *testing.T) {
 	t.Setenv("TMPDIR", ".") // on a disk, or the row is refused; nothing is written
-	if cluster.Volatile(".") {
+	if sys.Volatile(".") {
 		t.Skip("needs the sources on a disk")
 	}
 	for aims, want := range map[bool]float64{true: 400, false: 50} {

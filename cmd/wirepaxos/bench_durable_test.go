@@ -6,15 +6,15 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/sys"
 	"wirepaxos/internal/tier"
-	"wirepaxos/paxos/cluster"
 )
 
 // dirOnDisk is shortDir, but skips the test if that is in memory.
 func dirOnDisk(t *testing.T) string {
 	t.Helper()
 	dir := shortDir(t)
-	if cluster.Volatile(dir) {
+	if sys.Volatile(dir) {
 		t.Skipf("needs %s on a disk", dir)
 	}
 	return dir

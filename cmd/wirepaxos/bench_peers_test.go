@@ -14,8 +14,8 @@ import (
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
 	"wirepaxos/internal/buildtest"
+	"wirepaxos/internal/sys"
 	"wirepaxos/internal/tier"
-	"wirepaxos/paxos/cluster"
 )
 
 // fakePeers is a script in place of the program that runs peers: good counts its runs in a file
@@ -181,7 +181,7 @@ func TestBenchPeersInterrupted(t *testing.T) {
 func TestLongBenchPeersDurable(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	if cluster.Volatile(os.TempDir()) {
+	if sys.Volatile(os.TempDir()) {
 		t.Skipf("needs %s on a disk", os.TempDir())
 	}
 	fake := writeFake(t, fakePeers)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"wirepaxos/internal/stalltest"
+	"wirepaxos/internal/sys"
 	"wirepaxos/internal/tier"
-	"wirepaxos/paxos/cluster"
 )
 
 // runUnstalled is runProgram for a bench of the store. After 1.4 s without an answer the store says
@@ -52,11 +52,11 @@ func TestLongBenchStore(t *testing.T) {
 			t.Errorf("notes %q", sc.Notes)
 		}
 	}
-	if !cluster.Volatile(disk) {
+	if !sys.Volatile(disk) {
 		aims += onDisk
 	}
 	if sc.Skipped != "" || len(sc.Aims) != aims || !strings.Contains(notes, "2000 keys: MB") ||
-		!cluster.Volatile(disk) && !strings.Contains(notes, "all deleted: MB") {
+		!sys.Volatile(disk) && !strings.Contains(notes, "all deleted: MB") {
 		t.Fatalf("scenario %+v", sc)
 	}
 	for _, a := range sc.Aims {

@@ -8,6 +8,7 @@ import (
 
 	"wirepaxos/internal/dataplane/doctor"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/seal"
 )
 
@@ -21,7 +22,7 @@ func identityLines(f *cluster.File, ends []cluster.Endpoint, dir string) (lines 
 	}
 	for _, e := range ends {
 		for _, n := range e.Nodes {
-			fix := f.MissingIdentity(dir, n)
+			fix := node.MissingIdentity(f, dir, n)
 			if fix != "" {
 				what := fmt.Sprintf("node %d identity", n.ID)
 				lines = append(lines, doctor.Line{Grade: grade, What: what,

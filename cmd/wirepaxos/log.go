@@ -7,8 +7,8 @@ import (
 
 	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/internal/usage"
-	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/wal"
 )
 
@@ -70,7 +70,7 @@ func newLogReader(name, short string, text func(*wal.Report) string) *cobra.Comm
 
 // readLogs reads all logs in a directory.
 func readLogs(dir string) (all []*wal.Report, err error) {
-	logs, err := cluster.Logs(dir)
+	logs, err := node.Logs(dir)
 	if err != nil {
 		return nil, err
 	}

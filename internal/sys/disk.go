@@ -46,3 +46,12 @@ func freeBytes(disk *unix.Statfs_t) (int64, error) {
 	}
 	return int64(disk.Bavail) * int64(disk.Frsize), nil
 }
+
+// Volatile reports whether a directory is in memory (tmpfs, ramfs).
+func Volatile(dir string) bool {
+	var st unix.Statfs_t
+	if err := eintr.Statfs(dir, &st); err != nil {
+		return false
+	}
+	return st.Type == unix.TMPFS_MAGIC || st.Type == unix.RAMFS_MAGIC
+}

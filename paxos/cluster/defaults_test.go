@@ -1,9 +1,7 @@
 package cluster
 
 import (
-	"os"
-	"path/filepath"
-	"slices"
+	"errors"
 	"strings"
 	"testing"
 )
@@ -13,7 +11,9 @@ func TestIsLocal(t *testing.T) {
 		"localhost:1": true, "127.0.0.1:1,10.0.0.1": false, "kv1": false,
 		"02:00:00:00:00:01": false} {
 		f, err := FromPeers(peers)
-		noErrors(t, err)
+		if err != nil {
+			t.Fatal(err)
+		}
 		if f.IsLocal() != want {
 			t.Errorf("%s: want %v", peers, want)
 		}
@@ -30,54 +30,38 @@ transport = "udp"
 
 func parseWith(t *testing.T, lines string) *File {
 	f, _, err := Parse("c.toml", []byte(strings.Replace(handWritten, "%", lines, 1)))
-	noErrors(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	return f
 }
 
 func TestMemoryMustBeNamed(t *testing.T) {
 	for _, line := range []string{"", "storage = \"memory\"\n"} {
 		f := parseWith(t, line)
-		noErrors(t, f.Set("window=4096"))
+		if err := f.Set("window=4096"); err != nil {
+			t.Fatal(err)
+		}
 		if f.CheckDurable() == nil {
 			t.Errorf("a file with %q may run", line)
 		}
-		noErrors(t, f.Set("storage=memory"), f.CheckDurable())
+		if err := errors.Join(f.Set("storage=memory"), f.CheckDurable()); err != nil {
+			t.Fatal(err)
+		}
 	}
-	noErrors(t, parseWith(t, "storage = \"wal\"\n").CheckDurable())
+	if err := parseWith(t, "storage = \"wal\"\n").CheckDurable(); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestAKeyEncryptsUnlessTheFileSaysNo(t *testing.T) {
 	for line, want := range map[string]bool{"": true, "encrypt = false\n": false} {
 		again, _, err := Parse("c.toml", parseWith(t, line).Encode())
-		noErrors(t, err)
+		if err != nil {
+			t.Fatal(err)
+		}
 		if again.Encrypt != want {
 			t.Errorf("with %q: want %v", line, want)
 		}
-	}
-}
-
-// syncLog notes the directories that are synced.
-type syncLog struct {
-	hostDisk
-	synced []string
-}
-
-func (d *syncLog) SyncDir(dir string) error {
-	path, err := filepath.EvalSymlinks(dir)
-	d.synced = append(d.synced, path)
-	return err
-}
-
-func TestNewDirectoryIsSynced(t *testing.T) {
-	top, err := filepath.EvalSymlinks(t.TempDir())
-	dir, d := top+"/made/state", &syncLog{}
-	noErrors(t, err, os.MkdirAll(dir, 0o700), syncNewDir(d, dir))
-	if !slices.Contains(d.synced, top) || !slices.Contains(d.synced, top+"/made") {
-		t.Errorf("it has synced %q", d.synced)
-	}
-	d.synced = nil
-	noErrors(t, os.WriteFile(dir+"/file", nil, 0o600), syncNewDir(d, dir))
-	if d.synced != nil {
-		t.Errorf("a later start has synced %q", d.synced)
 	}
 }

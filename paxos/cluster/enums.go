@@ -1,5 +1,7 @@
 package cluster
 
+import "wirepaxos/internal/sys"
+
 // The enumerated values of a cluster.toml.
 
 // Transport carries the frames.
@@ -129,3 +131,12 @@ func (i Idle) Resolve(pinned bool) Idle {
 
 // Sleeps reports whether an idle loop with this resolved strategy stops polling its ports.
 func (i Idle) Sleeps() bool { return i == IdleBackoff || i == IdleBlock }
+
+// In describes the storage of an acceptor with a state directory: "memory", "wal", or "wal on
+// tmpfs", which is not durable.
+func (s Storage) In(dir string) string {
+	if s == StorageWAL && sys.Volatile(dir) {
+		return string(s) + " on tmpfs"
+	}
+	return string(s)
+}

@@ -227,3 +227,6 @@ func (e *Endpoint) nic() string {
 	}
 	return "mac " + e.MAC.String()
 }
+
+// IsLaterGroup reports whether f is the view of a group other than the first.
+func (f *File) IsLaterGroup() bool { return f.laterGroup }

@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/internal/sys"
 	"wirepaxos/internal/textfile"
+	"wirepaxos/paxos/internal/shell/statefile"
 )
 
 // Load reads the file at path: a cluster.toml, or a paxos.conf of Kernel Paxos or libpaxos. A
@@ -26,17 +27,18 @@ func Load(path string) (*File, []Warning, error) {
 	}
 	if err != nil {
 		return nil, nil, &Error{File: path,
-			Text: fmt.Sprintf("cannot be opened: %v", withRemedy(path, err))}
+			Text: fmt.Sprintf("cannot be opened: %v", statefile.WithRemedy(path, err))}
 	}
 	defer file.Close()
 	data, err := io.ReadAll(io.LimitReader(file, MaxFileBytes+1))
 	if sys.IsBadBlock(err) {
 		return nil, nil, &Error{File: path,
-			Text: fmt.Sprintf("cannot be read: %v", withRemedy(path, err))}
+			Text: fmt.Sprintf("cannot be read: %v", statefile.WithRemedy(path, err))}
 	}
 	if err != nil {
 		return nil, nil, &Error{File: path,
-			Text: fmt.Sprintf("cannot be read: %v: give the path of a cluster file", reason(err))}
+			Text: fmt.Sprintf("cannot be read: %v: give the path of a cluster file",
+				statefile.Reason(err))}
 	}
 	return Parse(path, data)
 }
@@ -51,7 +53,7 @@ func Parse(name string, data []byte) (*File, []Warning, error) {
 	}
 	data = textfile.Decode(data)
 	if isTOML(name, data) {
-		f, err := parseTOML(name, data)
+		f, err := ParseTOML(name, data)
 		return f, nil, err
 	}
 	return parseConf(name, data)

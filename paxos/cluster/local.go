@@ -72,3 +72,9 @@ func Quote(word string) string {
 	}
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
+
+// LocalState returns the state directory that `wirepaxos cluster new --local` makes beside a
+// cluster file.
+func LocalState(file string) string {
+	return strings.TrimSuffix(file, filepath.Ext(file)) + ".state"
+}

@@ -175,3 +175,6 @@ func (f *File) encodeShort() []byte {
 	}
 	return text
 }
+
+// Bootstraps reports whether the replicas bootstrap the cluster, as after FromPeers.
+func (f *File) Bootstraps() bool { return f.bootstraps }

@@ -139,20 +139,3 @@ func TestSetOnAFile(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
-
-// A bootstrapped cluster has no file that an operator could edit. One lost disk is no reason for
-// disaster recovery.
-func TestAdviceWithoutAFile(t *testing.T) {
-	for _, storage := range []string{"wal", "memory"} {
-		f, err := FromPeers("a,b,c", "storage="+storage)
-		if err != nil {
-			t.Fatal(err)
-		}
-		f.Cluster, f.Nodes[0].Identity = 1, 7
-		text, err := NewState(hostDisk{}, t.TempDir(), 1, 1, 1).Objection(f, f.Nodes[0])
-		if err != nil || !strings.Contains(text, "start those that are down") ||
-			strings.Contains(text, "acceptor init") || strings.Contains(text, "cluster new") {
-			t.Errorf("%s: %q, %v", storage, text, err)
-		}
-	}
-}

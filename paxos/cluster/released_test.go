@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"net/netip"
-	"os"
 	"testing"
 	"time"
 
@@ -35,27 +34,5 @@ func TestReleasedFile(t *testing.T) {
 	if n.ID != 2 || n.Roles != Replica|Client || n.Identity != 0x8c39785e6417afd6 ||
 		n.IP != netip.MustParseAddr("127.0.0.1") || n.Port != 24784 || n.Core != dataplane.NoCore {
 		t.Errorf("node 2 is %+v", n)
-	}
-}
-
-func TestReleasedState(t *testing.T) {
-	f, dir := loadReleased(t), t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(released)); err != nil {
-		t.Fatal(err)
-	}
-	// In another cluster the acceptor has promised nothing, and its identity gives it a vote.
-	why, err := open(t, dir, f.Cluster+1, f.Group, 2).Objection(f, f.Nodes[1])
-	if why != "" || err != nil {
-		t.Errorf("the identity: %s, %v", why, err)
-	}
-	s := open(t, dir, f.Cluster, f.Group, 2)
-	if marked, err := s.Marked(); !marked || err != nil {
-		t.Errorf("the marker: %v, %v", marked, err)
-	}
-	if first, _, err := s.ReserveRounds(0, 1); first != 4097 || err != nil {
-		t.Errorf("the first free round is %d, want 4097; %v", first, err)
-	}
-	if same, err := s.SameSessions(f); !same || err != nil {
-		t.Errorf("the settings by which its learner delivers: %v, %v", same, err)
 	}
 }

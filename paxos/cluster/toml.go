@@ -11,6 +11,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/shell/statefile"
 )
 
 // document is what go-toml decodes a cluster.toml into. Its fields take precedence over those of
@@ -47,7 +48,8 @@ func (s *scalar) UnmarshalText(text []byte) error {
 
 // parseTOML reads a cluster.toml: readKeys checks the keys, go-toml the types, read the form of
 // each value, and Validate the file as a whole.
-func parseTOML(name string, data []byte) (*File, error) {
+// ParseTOML is Parse for what Encode has written.
+func ParseTOML(name string, data []byte) (*File, error) {
 	f := defaults()
 	f.Name = name
 	d := document{File: f}
@@ -172,7 +174,7 @@ func (f *File) readRetired(list []string) error {
 	for _, item := range list {
 		number, digits, _ := strings.Cut(item, "=")
 		id, err := strconv.ParseUint(number, 10, 6)
-		identity, ok := parseBits(digits)
+		identity, ok := statefile.ParseBits(digits)
 		if err != nil || id == 0 || !ok || f.Cluster == 0 ||
 			len(f.FirstAcceptors()) >= paxos.MaxAcceptors {
 			return f.fault("retired", "retired has %q: leave the line as the node wrote it", item)

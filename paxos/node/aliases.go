@@ -6,6 +6,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/config"
 	"wirepaxos/paxos/internal/shell/recovery"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 )
 
@@ -28,7 +29,7 @@ func UsualSizes() Sizes { return config.DefaultSizes() }
 func MTU(f *cluster.File) int { return config.MTU(f) }
 
 // LogBase returns the prefix of the names of a log's files.
-func LogBase(s *cluster.State, role cluster.Roles) string { return storage.LogBase(s, role) }
+func LogBase(s *statedir.State, role cluster.Roles) string { return storage.LogBase(s, role) }
 
 // HostDirs returns state directories on the host's file system.
 func HostDirs(names []string) *StateDirs { return recovery.HostDirs(names) }
@@ -46,4 +47,21 @@ func BeginAnew(f *cluster.File, id uint64, dirs []string, output io.Writer) erro
 	}
 	_, err := HostDirs(dirs).BeginAnew(f, id, output)
 	return err
+}
+
+// StateFiles is one node's part of a state directory.
+type StateFiles = statedir.State
+
+// OpenState locks the files of one node in dir, which it makes if it is missing.
+func OpenState(dir string, id uint64, group, node uint16) (*StateFiles, error) {
+	return statedir.OpenState(dir, id, group, node)
+}
+
+// Logs returns the prefix of the file names of each acceptor that has a log in a state directory.
+func Logs(dir string) ([]string, error) { return statedir.Logs(dir) }
+
+// MissingIdentity returns what to do if acceptor n has never run in a state directory, and needs an
+// identity that is not there; else "". It changes nothing.
+func MissingIdentity(f *cluster.File, dir string, n cluster.Node) string {
+	return statedir.MissingIdentity(f, dir, n)
 }

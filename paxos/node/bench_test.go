@@ -11,6 +11,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/statedir"
 )
 
 // benchFile returns a cluster with acceptors and learner at one endpoint, proposer and client at
@@ -52,8 +53,8 @@ func newBenchNode(b *testing.B, f *cluster.File, endpoint string, port dataplane
 		File: f, Ports: []dataplane.Port{port}, Ways: map[string]Way{}, MTU: mem.DefaultMTU,
 		Now:  benchStart,
 		Draw: func() uint64 { drawn++; return drawn },
-		State: func(id uint16) (*cluster.State, error) {
-			return cluster.OpenState(dir, f.Cluster, f.Group, id)
+		State: func(id uint16) (*statedir.State, error) {
+			return statedir.OpenState(dir, f.Cluster, f.Group, id)
 		},
 		WriteState: atOnce,
 		Sizes:      UsualSizes(), Client: spec, Deliver: func(paxos.NodeID, *paxos.Delivery) {},

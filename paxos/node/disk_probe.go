@@ -2,7 +2,7 @@ package node
 
 import (
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/wal"
 )
 
@@ -15,7 +15,7 @@ type diskProbe struct {
 	until paxos.Time // the last success counts until then
 }
 
-func newDiskProbe(name string, state *cluster.State, start func(*wal.Work)) *diskProbe {
+func newDiskProbe(name string, state *statedir.State, start func(*wal.Work)) *diskProbe {
 	write := wal.NewWork(name, "cannot write to its state directory", state.Probe)
 	return &diskProbe{write: write, start: start}
 }

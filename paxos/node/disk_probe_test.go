@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/wal"
 )
 
 func TestDiskProbe(t *testing.T) {
 	const grace, step = 25e7, 1e8
 	dir := t.TempDir()
-	state, err := cluster.OpenState(dir, 1, 1, 1)
+	state, err := statedir.OpenState(dir, 1, 1, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,8 +12,8 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/node/internal/transport"
 	"wirepaxos/paxos/wal"
@@ -88,7 +88,7 @@ func (n *Node) addDuplicates(c *Config) error {
 	return file.Close()
 }
 
-func yieldedError(name string, state *cluster.State) error {
+func yieldedError(name string, state *statedir.State) error {
 	return fmt.Errorf("%s serves nothing, since it is a copy: another process has run as %[1]s at "+
 		"the same time, with a log at least as new. Stop this process. To let it replace the "+
 		"other, stop both, and start it with an empty state directory while a majority of the "+

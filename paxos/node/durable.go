@@ -10,6 +10,7 @@ import (
 	"wirepaxos/paxos/internal/core/group"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
@@ -21,7 +22,7 @@ const logRecords = 1 << 12
 // acceptor also resumes from one without, since the membership may name the identity stored there.
 // Otherwise it begins again: either nothing was promised, or the promises are lost and
 // r.noVoteReason says so.
-func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.AcceptorConfig,
+func (n *Node) openLog(c *Config, id uint16, s *statedir.State, ac *paxos.AcceptorConfig,
 	r *acceptorRole) error {
 	marked, err := s.Marked()
 	if err != nil {
@@ -84,7 +85,7 @@ func (n *Node) openLog(c *Config, id uint16, s *cluster.State, ac *paxos.Accepto
 }
 
 // logOf returns the log of a node. Its first role opens it, and its other roles follow at once.
-func (n *Node) logOf(c *Config, id uint16, s *cluster.State) *storage.NodeLog {
+func (n *Node) logOf(c *Config, id uint16, s *statedir.State) *storage.NodeLog {
 	if last := len(n.disk.logs) - 1; last >= 0 && n.disk.logs[last].Dir == s {
 		return n.disk.logs[last]
 	}

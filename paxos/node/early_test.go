@@ -12,6 +12,7 @@ import (
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
 
@@ -93,8 +94,8 @@ func newLonePath(t *testing.T, change func(*Config)) *lonePath {
 			VoteDelay: spinVoteDelay, Notice: func(Notice) {},
 			Client:  &ClientSpec{Sessions: 1, Outstanding: 2, MaxValue: 64, Source: p},
 			Observe: func(s Stepped) { p.trace = append(p.trace, s.Role.String()) },
-			State: func(id uint16) (*cluster.State, error) {
-				return cluster.OpenState(dir, f.Cluster, f.Group, id)
+			State: func(id uint16) (*statedir.State, error) {
+				return statedir.OpenState(dir, f.Cluster, f.Group, id)
 			}}
 		for _, e := range f.Endpoints() {
 			if id := e.Nodes[0].ID; id != node.ID {

@@ -13,6 +13,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/seal"
 )
 
@@ -56,8 +57,8 @@ func newMesh(t testing.TB, mtu, size int, change func(*Config)) *mesh {
 			File: f, Nodes: []uint16{uint16(i + 1)}, Ports: []dataplane.Port{port}, MTU: mtu,
 			Ways: map[string]Way{}, Now: r.now, Draw: func() uint64 { drawn++; return drawn },
 			Memory: offHeap(t), Level: paxos.Level{Library: paxos.LibraryLevel},
-			State: func(id uint16) (*cluster.State, error) {
-				return cluster.OpenState(dir, f.Cluster, f.Group, id)
+			State: func(id uint16) (*statedir.State, error) {
+				return statedir.OpenState(dir, f.Cluster, f.Group, id)
 			},
 			WriteState: atOnce, Sizes: UsualSizes(), Deliver: r.deliver, Notice: func(Notice) {},
 			Client: &ClientSpec{Sessions: 1, Outstanding: 64, MaxValue: size, Source: r},

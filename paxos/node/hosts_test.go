@@ -13,6 +13,7 @@ import (
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/wal"
 )
@@ -100,11 +101,11 @@ func (w *internet) start(h *roamingHost, at uint16) *roamingHost {
 		Sizes: Sizes{Inbox: 256, Outbox: 1024, Arena: 1 << 18, Queue: 1 << 16, Rounds: 1 << 12,
 			ProposerBytes: 1 << 17, LogMemory: 1 << 17, LogSegment: segmentBytes},
 		LogWaits: func(*wal.Log) {},
-		LogStore: func(_ *cluster.State, r cluster.Roles) (wal.Store, error) {
+		LogStore: func(_ *statedir.State, r cluster.Roles) (wal.Store, error) {
 			return h.logs[r], nil
 		},
-		State: func(id uint16) (*cluster.State, error) {
-			s, err := cluster.OpenState(h.dir, w.File.Cluster, w.File.Group, id)
+		State: func(id uint16) (*statedir.State, error) {
+			s, err := statedir.OpenState(h.dir, w.File.Cluster, w.File.Group, id)
 			if err == nil {
 				w.T.Cleanup(func() { s.Close() })
 			}

@@ -3,12 +3,13 @@ package node
 import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/seal"
 )
 
 // prepareKeys gives a node with keys an incarnation that its peers can order, and finds the clients
 // that have keys of their own.
-func (n *Node) prepareKeys(c *Config, states []*cluster.State) error {
+func (n *Node) prepareKeys(c *Config, states []*statedir.State) error {
 	incarnation, err := orderedIncarnation(c, states, uint32(n.incarnation))
 	if err != nil {
 		return err
@@ -26,14 +27,14 @@ func (n *Node) prepareKeys(c *Config, states []*cluster.State) error {
 // recognize a later run. The counter is at least the Unix time, so it also grows after a disk is
 // lost. The rest is random, in case a copy of the state directory is started. See PROTOCOL.md,
 // "Starts".
-func orderedIncarnation(c *Config, states []*cluster.State, random uint32) (uint64, error) {
+func orderedIncarnation(c *Config, states []*statedir.State, random uint32) (uint64, error) {
 	seconds := min(c.Started, latestStart)
 	if c.startedAt.IsZero() {
-		start, err := cluster.CountStart(states, seconds)
+		start, err := statedir.CountStart(states, seconds)
 		return start<<32 | uint64(random), err
 	}
 	fraction := uint64(c.startedAt.Nanosecond()) << 8 / 1e9
-	ticks, err := cluster.CountStartTicks(states, seconds<<8|fraction)
+	ticks, err := statedir.CountStartTicks(states, seconds<<8|fraction)
 	return ticks<<24 | uint64(random&(1<<24-1)), err
 }
 

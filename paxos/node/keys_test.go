@@ -12,6 +12,7 @@ import (
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/seal"
 )
@@ -99,14 +100,14 @@ func TestEmptyStartFollowsQuickRestarts(t *testing.T) {
 	kept := t.TempDir()
 	var last paxos.Incarnation
 	for i, dir := range []string{kept, kept, kept, t.TempDir()} {
-		var opened []*cluster.State
+		var opened []*statedir.State
 		m := openNode(t, func(f *cluster.File, c *Config) {
 			c.Keys = testKeys
 			c.Started = 1000
 			c.startedAt = time.Unix(1000, int64(i)*10e6)
 			f.Cluster = 7 // names the state files
-			c.State = func(id uint16) (*cluster.State, error) {
-				s, err := cluster.OpenState(dir, f.Cluster, f.Group, id)
+			c.State = func(id uint16) (*statedir.State, error) {
+				s, err := statedir.OpenState(dir, f.Cluster, f.Group, id)
 				opened = append(opened, s)
 				return s, err
 			}
@@ -145,7 +146,7 @@ func TestKeysThatDoNotFit(t *testing.T) {
 		t.Fatal(err)
 	}
 	damaged := t.TempDir()
-	state := cluster.NewState(nil, damaged, f.Cluster, f.Group, uint16(client8)).Base() + ".starts"
+	state := statedir.NewState(nil, damaged, f.Cluster, f.Group, uint16(client8)).Base() + ".starts"
 	if err := os.WriteFile(filepath.Join(damaged, state), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}

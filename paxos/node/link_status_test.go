@@ -12,6 +12,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/node/internal/fakeport"
 )
 
@@ -53,8 +54,8 @@ func newTrio(t *testing.T) *trio {
 		cfg := Config{File: f, Nodes: []uint16{uint16(i + 1)}, Ways: map[string]Way{},
 			MTU: fakeport.MTU, oneProgram: true, Now: r.now, Draw: random.Uint64,
 			WriteState: atOnce, Sizes: UsualSizes(), Memory: offHeap(t), Notice: func(Notice) {},
-			State: func(id uint16) (*cluster.State, error) {
-				return cluster.OpenState(dir, f.Cluster, f.Group, id)
+			State: func(id uint16) (*statedir.State, error) {
+				return statedir.OpenState(dir, f.Cluster, f.Group, id)
 			}}
 		if i == 0 {
 			cfg.Client = &ClientSpec{Sessions: 1, Outstanding: 1, MaxValue: 4000, Source: &bulky{},

@@ -6,6 +6,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/group"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
@@ -52,9 +53,9 @@ type localRole struct {
 
 	pushes bool // an early flush may follow its step
 
-	state      *cluster.State // of the node; nil: it needs none
-	stateWrite *wal.Work      // writes to state; nil: the role never does
-	reported   atomic.Uint32  // the last diskFault that Process.report has logged
+	state      *statedir.State // of the node; nil: it needs none
+	stateWrite *wal.Work       // writes to state; nil: the role never does
+	reported   atomic.Uint32   // the last diskFault that Process.report has logged
 }
 
 // log returns the log that the role writes to, or nil. Any goroutine may call it.

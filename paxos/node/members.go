@@ -6,12 +6,13 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/node/internal/roster"
 	"wirepaxos/paxos/wal"
 )
 
 // addRoster makes the node follow the roster, if its cluster bootstrapped itself.
-func (n *Node) addRoster(c *Config, state *cluster.State) (err error) {
+func (n *Node) addRoster(c *Config, state *statedir.State) (err error) {
 	if c.File.Charter == nil {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/seal"
 	"wirepaxos/paxos/wal"
 )
@@ -40,7 +41,7 @@ func BenchmarkDeployed(b *testing.B) {
 				c.File.Encrypt = true
 				c.File.Storage = cluster.StorageWAL
 				c.States = func(paxos.NodeID) State { return discard.State{} }
-				c.LogStore = func(*cluster.State, cluster.Roles) (wal.Store, error) {
+				c.LogStore = func(*statedir.State, cluster.Roles) (wal.Store, error) {
 					return discard.Store{}, nil
 				}
 				c.LogWaits = func(l *wal.Log) {

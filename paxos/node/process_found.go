@@ -17,6 +17,7 @@ import (
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/node/internal/wiring"
 	"wirepaxos/paxos/seal"
@@ -114,7 +115,7 @@ func checkStopped(s Spec, kept *bootstrap.Status) error {
 		kept.Node(kept.ID).Address == list.Node(s.Nodes[0]).Address {
 		return err
 	}
-	state, err := cluster.OpenState(s.StateDir, kept.Cluster, s.File.Split()[0].Group, kept.ID)
+	state, err := statedir.OpenState(s.StateDir, kept.Cluster, s.File.Split()[0].Group, kept.ID)
 	if err == nil {
 		state.Close()
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/wal"
 )
 
@@ -15,8 +16,8 @@ import (
 //
 // A process of clients gets no record. It only counts its starts, perhaps in the directory of a
 // replica, whose identity and pin a record would take over.
-func (n *Node) prepareRecords(c *Config, states []*cluster.State) error {
-	f, own := c.File, []*cluster.State(nil)
+func (n *Node) prepareRecords(c *Config, states []*statedir.State) error {
+	f, own := c.File, []*statedir.State(nil)
 	for i, s := range states {
 		if s == nil {
 			continue

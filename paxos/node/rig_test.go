@@ -10,6 +10,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/wal"
 )
@@ -205,8 +206,8 @@ func openNode(t *testing.T, change func(f *cluster.File, c *Config)) *rig {
 	c := Config{File: f, Nodes: []uint16{3, 4, 5, 6}, MTU: fakeport.MTU, Now: 1, Memory: offHeap(t),
 		Draw: func() uint64 { drawn++; return drawn }, WriteState: atOnce, Sizes: UsualSizes(),
 		Notice: func(Notice) {}, oneProgram: true,
-		State: func(id uint16) (*cluster.State, error) {
-			return cluster.OpenState(dir, f.Cluster, f.Group, id)
+		State: func(id uint16) (*statedir.State, error) {
+			return statedir.OpenState(dir, f.Cluster, f.Group, id)
 		}}
 	change(f, &c)
 	n, err := New(c)

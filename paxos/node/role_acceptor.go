@@ -9,6 +9,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
@@ -29,7 +30,7 @@ type acceptorRole struct {
 	early []paxos.Message // registrations that arrived while unmarked
 }
 
-func (n *Node) addAcceptor(c *Config, l *localNode, s *cluster.State) error {
+func (n *Node) addAcceptor(c *Config, l *localNode, s *statedir.State) error {
 	f, id := c.File, uint16(l.id)
 	node, err := f.Node(id)
 	if err != nil {

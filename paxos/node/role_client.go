@@ -8,6 +8,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 )
 
 // Source gives a client values to submit. The loop calls it, so no method may block.
@@ -57,7 +58,7 @@ func (c *timedClient) Step(_ paxos.Time, in []paxos.Message, out *paxos.Outbox) 
 }
 
 // addClient adds nothing for a client that has no values to submit.
-func (n *Node) addClient(c *Config, l *localNode, s *cluster.State) error {
+func (n *Node) addClient(c *Config, l *localNode, s *statedir.State) error {
 	spec, f := c.Client, c.File
 	if spec == nil {
 		return nil
@@ -84,8 +85,9 @@ func (n *Node) addClient(c *Config, l *localNode, s *cluster.State) error {
 		OneValue: f.Batch == cluster.BatchOff, Retry: int64(f.Timing.ClientRetry),
 		Lease: int64(f.Timing.Lease), Seed: c.Draw(), Done: spec.Source.Done,
 		SessionIdle: paxos.Instance(f.SessionIdle), Resume: resume, TakeOver: spec.TakeOver,
-		Reopen: spec.Reopen, Patient: spec.Patient, Keep: spec.Keep, NeverRan: f.NeverRan,
-		Links: &n.links, Pool: n.pool, Replicas: n.net.ClientReplicas(),
+		Reopen: spec.Reopen, Patient: spec.Patient, Keep: spec.Keep,
+		NeverRan: func() string { return statedir.NeverRan(f) },
+		Links:    &n.links, Pool: n.pool, Replicas: n.net.ClientReplicas(),
 		LeaderTimeout: n.leaderTimeout, Commands: spec.Commands, Memory: c.Memory,
 	}, c.Now)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/app"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
@@ -35,7 +36,7 @@ type learnerRole struct {
 	taken    uint64     // transfer.Taken at the last Node.reread
 }
 
-func (n *Node) addLearner(c *Config, l *localNode, s *cluster.State) error {
+func (n *Node) addLearner(c *Config, l *localNode, s *statedir.State) error {
 	id := uint16(l.id)
 	lc := config.Learner(c.File, id, n.mtu)
 	lc.Seed = c.Draw()

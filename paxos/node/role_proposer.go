@@ -7,6 +7,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/wal"
 )
 
@@ -27,7 +28,7 @@ type proposerRole struct {
 	rounds struct{ atLeast, first, limit uint64 }
 }
 
-func (n *Node) addProposer(c *Config, l *localNode, s *cluster.State) error {
+func (n *Node) addProposer(c *Config, l *localNode, s *statedir.State) error {
 	f := c.File
 	pc := paxos.ProposerConfig{
 		ID: l.id, Members: f.Members(), Window: int(f.Window),
@@ -73,7 +74,7 @@ func (n *Node) addProposer(c *Config, l *localNode, s *cluster.State) error {
 
 // firstRounds reserves a proposer's first ballot rounds before the loop runs, so that startup fails
 // if the state directory is not writable.
-func firstRounds(p *paxos.Proposer, s *cluster.State, block uint64) error {
+func firstRounds(p *paxos.Proposer, s *statedir.State, block uint64) error {
 	first, limit, err := s.ReserveRounds(1, block)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/internal/shell/verify"
 	"wirepaxos/paxos/wal"
@@ -26,7 +27,7 @@ type verifier struct {
 	evidence       storage.Evidence
 }
 
-func newVerifier(c *Config, id uint16, r *learnerRole, s *cluster.State) (*verifier, error) {
+func newVerifier(c *Config, id uint16, r *learnerRole, s *statedir.State) (*verifier, error) {
 	vc := verify.Config{Learner: paxos.NodeID(id), Lease: paxos.Time(c.File.Timing.Lease)}
 	isClient := func(n cluster.Node) bool { return n.Roles.Has(cluster.Client) }
 	for _, n := range c.File.Learners() {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 )
 
 // A second start on a running node's directory, at another address, leaves no trace of that one.
@@ -27,7 +28,7 @@ func TestSecondStartRecordsNoMove(t *testing.T) {
 	path := filepath.Join(dir, "founded.toml")
 	f, _, err := cluster.Load(path)
 	must(t, err)
-	state, err := cluster.OpenState(dir, f.Cluster, f.Group, 1)
+	state, err := statedir.OpenState(dir, f.Cluster, f.Group, 1)
 	must(t, err)
 	defer state.Close()
 	if _, err := open(other); !strings.Contains(fmt.Sprint(err), "is run by") {

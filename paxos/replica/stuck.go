@@ -8,7 +8,7 @@ import (
 
 	"wirepaxos/internal/atomicfile"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 )
 
@@ -50,7 +50,7 @@ type stuckFile struct {
 }
 
 func (f *stuckFile) open(c *Config) {
-	base := cluster.NewState(nil, c.StateDir, c.File.Cluster, c.File.Group, c.Node).Base()
+	base := statedir.NewState(nil, c.StateDir, c.File.Cluster, c.File.Group, c.Node).Base()
 	f.path = filepath.Join(c.StateDir, base+"."+storage.StuckFile)
 	content, _ := os.ReadFile(f.path) // a command that is still stuck writes it again
 	f.content.Store(storage.ParseStuck(content))

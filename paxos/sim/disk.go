@@ -13,11 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statefile"
 	"wirepaxos/paxos/transfer"
 )
 
-// disk implements cluster.Disk. A crash may lose any part of what was not synced, names of files
+// disk implements statefile.Disk. A crash may lose any part of what was not synced, names of files
 // included.
 type disk struct {
 	names     []name // as a running process sees them
@@ -151,7 +151,7 @@ func (d *disk) List(dir string) (names []string, err error) {
 	return names, nil
 }
 
-func (d *disk) Create(path string) (cluster.DiskFile, error) {
+func (d *disk) Create(path string) (statefile.DiskFile, error) {
 	if err := d.change(opCreate, path); err != nil {
 		return nil, err
 	}

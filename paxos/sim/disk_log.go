@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/wal"
 )
@@ -34,7 +35,7 @@ type logOp struct {
 	until int64 // when it ends
 }
 
-func (m *machine) logStore(s *cluster.State, role cluster.Roles) (wal.Store, error) {
+func (m *machine) logStore(s *statedir.State, role cluster.Roles) (wal.Store, error) {
 	d := &logDisk{m: m, path: filepath.Join(s.Dir(), node.LogBase(s, role)) + ".log-"}
 	return d, m.disk.attempt(opOpen, d.path)
 }

@@ -14,6 +14,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/wal"
 )
@@ -96,9 +97,9 @@ func (left *leftover) recover(id uint64, keep uint16, before paxos.Instance, r *
 		Names: []string{stateDir}, Sizes: left.w.plan.sizes, Keep: keep, Before: before,
 		Largest: wire.LargestBatch(file.MTU, int(file.MaxValue)),
 		Draw:    func() uint64 { return max(1, r.next()) },
-		Logs:    func(dir string) ([]string, error) { return cluster.LogsOn(left.disk, dir) },
-		State: func(dir string, id uint64, group, node uint16) (*cluster.State, error) {
-			return cluster.NewState(left.disk, dir, id, group, node), nil
+		Logs:    func(dir string) ([]string, error) { return statedir.LogsOn(left.disk, dir) },
+		State: func(dir string, id uint64, group, node uint16) (*statedir.State, error) {
+			return statedir.NewState(left.disk, dir, id, group, node), nil
 		},
 		Store: left.logStore,
 	}
@@ -216,7 +217,7 @@ func (f *faults) checkRecovered(left *leftover, file *cluster.File, h *node.Hist
 // read returns a learner with the state that it has in a cluster, and the records of its logs.
 func (left *leftover) read(file *cluster.File, id uint16, deliver func(*paxos.Delivery)) (
 	*paxos.Learner, []paxos.Record, error) {
-	s := cluster.NewState(left.disk, stateDir, file.Cluster, file.Group, id)
+	s := statedir.NewState(left.disk, stateDir, file.Cluster, file.Group, id)
 	l := paxos.NewLearner(paxos.LearnerConfig{ID: paxos.NodeID(id), Members: file.Members(),
 		Window: int(file.Window), ValueBytes: int(file.ValueBytes), MTU: file.MTU,
 		MaxValue: int(file.MaxValue), Sessions: file.Sessions,
@@ -248,7 +249,7 @@ func (left *leftover) openLog(file *cluster.File, id uint16, role cluster.Roles)
 }
 
 func (left *leftover) storeOf(file *cluster.File, id uint16, role cluster.Roles) wal.Store {
-	s := cluster.NewState(left.disk, stateDir, file.Cluster, file.Group, id)
+	s := statedir.NewState(left.disk, stateDir, file.Cluster, file.Group, id)
 	store, _ := left.logStore(s, role) // it never fails
 	return store
 }
@@ -260,7 +261,7 @@ func (left *leftover) logConfig(file *cluster.File, id uint16) wal.Config {
 }
 
 // restoreFrom gives a learner the checkpoint in its state directory, if there is one.
-func restoreFrom(s *cluster.State, l *paxos.Learner) error {
+func restoreFrom(s *statedir.State, l *paxos.Learner) error {
 	file, err := s.Open("checkpoint")
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

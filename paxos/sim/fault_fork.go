@@ -8,6 +8,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/wal"
 )
 
@@ -90,7 +91,7 @@ func (left *leftover) pickFork(r *random) (restored, original uint16, at paxos.I
 // checkpointAt returns the instance of a learner's checkpoint, or 0.
 func (left *leftover) checkpointAt(id uint16) paxos.Instance {
 	f := left.w.plan.file
-	file, err := cluster.NewState(left.disk, stateDir, f.Cluster, f.Group, id).Open("checkpoint")
+	file, err := statedir.NewState(left.disk, stateDir, f.Cluster, f.Group, id).Open("checkpoint")
 	if err != nil {
 		return 0
 	}
@@ -180,7 +181,7 @@ func (left *leftover) dropDelivered(id uint16, acked uint64) error {
 func (left *leftover) writeJournal(id uint16, records []paxos.Record,
 	deliver func(*paxos.Delivery)) (*paxos.Learner, error) {
 	file := left.w.plan.file
-	s := cluster.NewState(left.disk, stateDir, file.Cluster, file.Group, id)
+	s := statedir.NewState(left.disk, stateDir, file.Cluster, file.Group, id)
 	if err := s.MarkSessions(file); err != nil { // the learner may not have come to that
 		return nil, err
 	}

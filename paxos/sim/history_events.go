@@ -8,6 +8,8 @@ import (
 
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/statedir"
+	"wirepaxos/paxos/internal/shell/statefile"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/wal"
 )
@@ -192,19 +194,19 @@ func (h *history) beginAnew(survivors []*server) error {
 	if err != nil {
 		return err
 	}
-	byName, byDisk := map[string]*server{}, map[cluster.Disk]*server{}
+	byName, byDisk := map[string]*server{}, map[statefile.Disk]*server{}
 	dirs := node.StateDirs{Sizes: h.w.plan.sizes, Draw: survivors[0].draw,
 		Largest: wire.LargestBatch(f.MTU, int(f.MaxValue)),
 		Logs: func(dir string) ([]string, error) {
-			return cluster.LogsOn(byName[dir].disk, dir)
+			return statedir.LogsOn(byName[dir].disk, dir)
 		},
-		State: func(dir string, id uint64, group, node uint16) (*cluster.State, error) {
-			return cluster.NewState(byName[dir].disk, stateDir, id, group, node), nil
+		State: func(dir string, id uint64, group, node uint16) (*statedir.State, error) {
+			return statedir.NewState(byName[dir].disk, stateDir, id, group, node), nil
 		},
-		Store: func(s *cluster.State, role cluster.Roles) (wal.Store, error) {
+		Store: func(s *statedir.State, role cluster.Roles) (wal.Store, error) {
 			return byDisk[s.Disk()].logStore(s, role)
 		},
-		Founded: func(dir string) (*cluster.State, error) { return byName[dir].founded(), nil }}
+		Founded: func(dir string) (*statedir.State, error) { return byName[dir].founded(), nil }}
 	for _, v := range survivors {
 		byName[v.name], byDisk[v.disk], dirs.Names = v, v, append(dirs.Names, v.name)
 	}

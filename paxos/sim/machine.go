@@ -10,6 +10,8 @@ import (
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/bootstrap"
+	"wirepaxos/paxos/internal/shell/statedir"
+	"wirepaxos/paxos/internal/shell/statefile"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/seal"
 	"wirepaxos/paxos/sim/internal/check"
@@ -82,7 +84,7 @@ func newMachine(w *world, index int, e cluster.Endpoint, r *random) *machine {
 	for _, n := range e.Nodes {
 		m.ids = append(m.ids, n.ID)
 		if n.Identity != 0 { // as `wirepaxos acceptor init` does
-			if err := cluster.KeepIdentity(m.disk, stateDir, n.Identity); err != nil {
+			if err := statefile.KeepIdentity(m.disk, stateDir, n.Identity); err != nil {
 				panic(err)
 			}
 		}
@@ -245,9 +247,9 @@ func (m *machine) addCounters() {
 }
 
 // state returns what the disk holds of a node's earlier starts.
-func (m *machine) state(id uint16) (*cluster.State, error) {
+func (m *machine) state(id uint16) (*statedir.State, error) {
 	f := m.w.plan.file
-	return cluster.NewState(m.disk, stateDir, f.Cluster, f.Group, id), nil
+	return statedir.NewState(m.disk, stateDir, f.Cluster, f.Group, id), nil
 }
 
 // writeLater does a write of the node after a while, as a disk does.

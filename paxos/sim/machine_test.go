@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 )
 
 // The world's time of a local time is the first at which the clock shows it.
@@ -31,7 +32,7 @@ func TestDiskKeepsWhatWasSynced(t *testing.T) {
 		d, granted := newDisk(), uint64(1)
 		for range 4 {
 			d.stepsLeft = int(r.below(20))
-			state := cluster.NewState(d, "state", 1, 1, 1)
+			state := statedir.NewState(d, "state", 1, 1, 1)
 			for {
 				first, limit, err := state.ReserveRounds(1, 3)
 				if err != nil {

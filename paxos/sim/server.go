@@ -7,6 +7,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/seal"
@@ -70,8 +71,8 @@ func (v *server) boot() {
 }
 
 // founded returns the files of the bootstrap state.
-func (v *server) founded() *cluster.State {
-	return cluster.NewState(v.disk, stateDir, 0, 0, 0).Founded()
+func (v *server) founded() *statedir.State {
+	return statedir.NewState(v.disk, stateDir, 0, 0, 0).Founded()
 }
 
 func (v *server) draw() uint64 { return max(1, v.random.next()) }
@@ -148,8 +149,8 @@ func (v *server) open(r *storage.Bootstrap) error {
 	v.file, v.ids, v.writes = f, []uint16{id}, nil
 	c := node.Config{File: f, Nodes: v.ids, Ports: v.ports(port), Ways: ways, MTU: f.MTU,
 		Now: v.clock.local(v.w.now), Draw: v.draw, Keys: v.h.keys, Started: v.startTime(),
-		State: func(id uint16) (*cluster.State, error) {
-			return cluster.NewState(v.disk, stateDir, f.Cluster, f.Group, id), nil
+		State: func(id uint16) (*statedir.State, error) {
+			return statedir.NewState(v.disk, stateDir, f.Cluster, f.Group, id), nil
 		},
 		WriteState: v.writeLater, LogStore: v.logStore, LogWaits: v.writeLog,
 		Scratch: v.disk.scratch, Sizes: v.w.plan.sizes, Memory: v.w.memory.Bytes,

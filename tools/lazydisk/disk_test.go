@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/node"
 )
 
 // cuts is how often a test lets the power fail. By then it has seen each outcome that is possible.
@@ -278,9 +278,9 @@ func TestReserveRounds(t *testing.T) {
 	p := start(t)
 	var last uint64
 	for range cuts {
-		state, err := cluster.OpenState(p.Dir, 1, 1, 1)
+		state, err := node.OpenState(p.Dir, 1, 1, 1)
 		p.must(err)
-		if _, err := cluster.OpenState(p.Dir, 1, 1, 1); err == nil ||
+		if _, err := node.OpenState(p.Dir, 1, 1, 1); err == nil ||
 			!strings.Contains(err.Error(), fmt.Sprintf("is run by pid %d already", os.Getpid())) {
 			t.Fatalf("the lock: %v", err)
 		}

@@ -49,7 +49,7 @@ type testbed struct {
 	labels context.Context // of the time between cycles in a CPU profile
 
 	dir    string
-	states []*cluster.State
+	states []*node.StateFiles
 	memory *Memory
 }
 
@@ -115,8 +115,8 @@ func (t *testbed) addHost(f *cluster.File, p Point, keys seal.Keys) (err error) 
 		Level:  paxos.Level{Library: paxos.LibraryLevel},
 		Draw:   func() uint64 { t.drawn++; return t.drawn },
 		Notice: func(node.Notice) {},
-		State: func(id uint16) (*cluster.State, error) {
-			s, err := cluster.OpenState(t.dir, f.Cluster, f.Group, id)
+		State: func(id uint16) (*node.StateFiles, error) {
+			s, err := node.OpenState(t.dir, f.Cluster, f.Group, id)
 			if err == nil {
 				t.states = append(t.states, s)
 			}
@@ -142,7 +142,7 @@ func (t *testbed) addHost(f *cluster.File, p Point, keys seal.Keys) (err error) 
 // addLog gives a node a log whose disk takes no time. The writer works in the node's cycle.
 func (t *testbed) addLog(c *node.Config) {
 	c.States = func(paxos.NodeID) node.State { return discard.State{} }
-	c.LogStore = func(*cluster.State, cluster.Roles) (wal.Store, error) {
+	c.LogStore = func(*node.StateFiles, cluster.Roles) (wal.Store, error) {
 		return discard.Store{}, nil
 	}
 	c.LogWaits = func(l *wal.Log) {

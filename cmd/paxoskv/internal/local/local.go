@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/atomicfile"
-	"wirepaxos/paxos/cluster"
+	"wirepaxos/internal/sys"
 )
 
 // Replicas is how many replicas there are.
@@ -85,7 +85,7 @@ func Serve(ctx context.Context, c Config, ready func(serving []Replica)) error {
 	}
 	defer held.Close()
 	if c.Forget {
-		if !cluster.Volatile(c.StateDir) {
+		if !sys.Volatile(c.StateDir) {
 			return fmt.Errorf("--memory: %s is not in memory: leave out --state-dir, or name a directory "+
 				"in /dev/shm", c.StateDir)
 		}

@@ -16,6 +16,8 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
+	"wirepaxos/paxos/internal/shell/statedir"
+	"wirepaxos/paxos/internal/shell/statefile"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
@@ -29,7 +31,7 @@ func (e *ended) must(err error) {
 
 // path returns the path of a node's file.
 func (e *ended) path(id paxos.NodeID, ending string) string {
-	s := cluster.NewState(nil, e.dir, e.file.Cluster, e.file.Group, uint16(id))
+	s := statedir.NewState(nil, e.dir, e.file.Cluster, e.file.Group, uint16(id))
 	return filepath.Join(e.dir, s.Base()+"."+ending)
 }
 
@@ -175,7 +177,7 @@ func TestBeginAnewWithADoubtfulLog(t *testing.T) {
 
 // faultyDisk fails the reads of some files after their first bytes, and the creation of others.
 type faultyDisk struct {
-	cluster.Disk
+	statefile.Disk
 	reads, creates string // suffixes of paths
 	err            error
 }
@@ -191,7 +193,7 @@ func (d faultyDisk) Open(path string) (io.ReadCloser, error) {
 	}{io.MultiReader(io.LimitReader(file, 50), iotest.ErrReader(d.err)), file}, nil
 }
 
-func (d faultyDisk) Create(path string) (cluster.DiskFile, error) {
+func (d faultyDisk) Create(path string) (statefile.DiskFile, error) {
 	if d.creates != "" && strings.HasSuffix(path, d.creates) {
 		return nil, d.err
 	}
@@ -203,8 +205,8 @@ func (e *ended) dirsOn(disk faultyDisk) *StateDirs {
 	s, d := e.state(learner5), e.dirs()
 	disk.Disk = s.Disk()
 	s.Close()
-	d.State = func(dir string, id uint64, group, node uint16) (*cluster.State, error) {
-		return cluster.NewState(disk, dir, id, group, node), nil
+	d.State = func(dir string, id uint64, group, node uint16) (*statedir.State, error) {
+		return statedir.NewState(disk, dir, id, group, node), nil
 	}
 	return d
 }
@@ -273,7 +275,7 @@ func TestBeginAnewFailsHalfWay(t *testing.T) {
 	flaky := e.dirs()
 	forgets := false
 	open := e.dirs().Store
-	flaky.Store = func(s *cluster.State, role cluster.Roles) (wal.Store, error) {
+	flaky.Store = func(s *statedir.State, role cluster.Roles) (wal.Store, error) {
 		store, err := open(s, role)
 		e.t.Cleanup(func() { closeStore(store) })
 		if forgets = strings.HasPrefix(s.Base(), "c000000000000004d"); forgets {
@@ -282,7 +284,7 @@ func TestBeginAnewFailsHalfWay(t *testing.T) {
 		return forgetfulStore{store, &forgets}, err
 	}
 	tight := e.dirs()
-	tight.Store = func(s *cluster.State, role cluster.Roles) (wal.Store, error) {
+	tight.Store = func(s *statedir.State, role cluster.Roles) (wal.Store, error) {
 		store, err := open(s, role)
 		e.must(err)
 		return tightStore{store.(*wal.Files)}, nil
@@ -312,7 +314,7 @@ func TestRepinFailsHalfWay(t *testing.T) {
 	disks := []*faultyDisk{{Disk: s.Disk()}, {Disk: s.Disk(), err: syscall.ENOSPC}}
 	var all pins
 	for i, disk := range disks {
-		file, _, err := storage.ReadPin(cluster.NewState(disk, t.TempDir(), 5, 1, 1).Founded())
+		file, _, err := storage.ReadPin(statedir.NewState(disk, t.TempDir(), 5, 1, 1).Founded())
 		e.must(err)
 		status := bootstrap.Status{Phase: bootstrap.Begun, ID: uint16(i + 1),
 			Identity: uint64(i + 1),

@@ -14,6 +14,8 @@ import (
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/remedy"
+	"wirepaxos/paxos/internal/shell/statedir"
+	"wirepaxos/paxos/internal/shell/statefile"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
@@ -22,7 +24,7 @@ import (
 
 // file is a segment or a checkpoint, in use or set aside.
 type file struct {
-	disk    cluster.Disk
+	disk    statefile.Disk
 	path    string
 	role    cluster.Roles // of the log that it is a segment of; 0: it is a checkpoint
 	segment int
@@ -41,7 +43,7 @@ var fileEnding = regexp.MustCompile(`^\.(?:` + storage.CheckpointFile +
 	`|(learner\.)?log-(\d{1,9}))(\.damaged(?:-\d+)?)?(\.first|\.latest)?$`)
 
 // filesOf picks the files of a node from the names in its directory.
-func filesOf(s *cluster.State, names []string) (files []*file) {
+func filesOf(s *statedir.State, names []string) (files []*file) {
 	for _, name := range names {
 		plain, orphan := strings.CutPrefix(name, lostPrefix)
 		ending, own := strings.CutPrefix(plain, s.Base())

@@ -16,6 +16,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/outbox"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/internal/shell/verify"
 )
@@ -308,7 +309,7 @@ func TestBeginAnewBefore(t *testing.T) {
 		}, want: original[:20], told: dropped},
 		{name: "a checkpoint that was half written", leave: func(e *ended) {
 			leave(5, 5, 10, 10)(e)
-			s := cluster.NewState(nil, e.dir, e.file.Cluster, e.file.Group, uint16(learner7))
+			s := statedir.NewState(nil, e.dir, e.file.Cluster, e.file.Group, uint16(learner7))
 			path := filepath.Join(e.dir, s.Base()+".checkpoint.new")
 			if err := os.WriteFile(path, []byte("WPCK"), 0o600); err != nil {
 				e.t.Fatal(err)

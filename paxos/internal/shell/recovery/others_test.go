@@ -13,6 +13,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 )
 
@@ -58,7 +59,7 @@ func recoveredOnce(t *testing.T) (*ended, *cluster.File) {
 // pins writes the bootstrap state of the directory.
 func (e *ended) pins(status bootstrap.Status) {
 	e.t.Helper()
-	state, err := cluster.OpenFounded(e.dir)
+	state, err := statedir.OpenFounded(e.dir)
 	if err != nil {
 		e.t.Fatal(err)
 	}

@@ -8,15 +8,15 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/checkpoint"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/statefile"
 	"wirepaxos/paxos/wal"
 )
 
 // badSectorDisk cannot read the third block of its one file.
 type badSectorDisk struct {
-	cluster.Disk
+	statefile.Disk
 	file []byte
 }
 

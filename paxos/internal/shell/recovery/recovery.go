@@ -27,6 +27,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
@@ -40,11 +41,11 @@ type StateDirs struct {
 	Draw    func() uint64 // returns 64 random bits, never 0
 
 	Logs  func(dir string) (bases []string, err error)
-	State func(dir string, cluster uint64, group, node uint16) (*cluster.State, error)
-	Store func(s *cluster.State, role cluster.Roles) (wal.Store, error) // may be an io.Closer
-	// Founded opens the bootstrap state, as cluster.OpenFounded does. It may be nil, and so may its
-	// result: a directory has none.
-	Founded func(dir string) (*cluster.State, error)
+	State func(dir string, cluster uint64, group, node uint16) (*statedir.State, error)
+	Store func(s *statedir.State, role cluster.Roles) (wal.Store, error) // may be an io.Closer
+	// Founded opens the bootstrap state, as statedir.OpenFounded does. It may be nil, and so may
+	// its result: a directory has none.
+	Founded func(dir string) (*statedir.State, error)
 
 	// Keep is the learner whose history and state are kept. With 0, BeginAnew refuses a fork if two
 	// branches may have client values after it. It also refuses to lose what was delivered, and to
@@ -73,9 +74,9 @@ func HostDirs(names []string) *StateDirs { return hostDirs(names, config.Default
 func hostDirs(names []string, sizes config.Sizes) *StateDirs {
 	return &StateDirs{Names: names, Sizes: sizes, Draw: sys.Random, Founded: openFounded,
 		Largest: wire.LargestBatch(paxos.MaxMTU, paxos.MaxValueBytes),
-		Logs:    cluster.Logs, State: cluster.OpenState, list: listDir,
+		Logs:    statedir.Logs, State: statedir.OpenState, list: listDir,
 		now: uint64(time.Now().UnixMilli()),
-		Store: func(s *cluster.State, role cluster.Roles) (wal.Store, error) {
+		Store: func(s *statedir.State, role cluster.Roles) (wal.Store, error) {
 			files, err := wal.OpenDir(s.Dir(), storage.LogBase(s, role), sizes.LogSegment)
 			if err != nil {
 				return nil, err // not a nil *wal.Files in a non-nil interface
@@ -222,9 +223,9 @@ type groupRecovery struct {
 	output    io.Writer
 	printing  sync.Mutex
 	survivors []*survivor
-	history   *timeline        // the history that is kept
-	losses    []string         // messages about delivered data that it omits
-	made      []*cluster.State // of learners in the new cluster
+	history   *timeline         // the history that is kept
+	losses    []string          // messages about delivered data that it omits
+	made      []*statedir.State // of learners in the new cluster
 
 	deliver func(*paxos.Delivery) // of the learners that learnerAt makes; may be nil
 }

@@ -14,6 +14,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
@@ -66,9 +67,9 @@ func newEnded(t *testing.T) *ended {
 }
 
 // state opens the files of a node until the test calls Close.
-func (e *ended) state(id paxos.NodeID) *cluster.State {
+func (e *ended) state(id paxos.NodeID) *statedir.State {
 	e.t.Helper()
-	s, err := cluster.OpenState(e.dir, e.file.Cluster, e.file.Group, uint16(id))
+	s, err := statedir.OpenState(e.dir, e.file.Cluster, e.file.Group, uint16(id))
 	if err != nil {
 		e.t.Fatal(err)
 	}
@@ -345,7 +346,7 @@ func TestBeginAnewWithADamagedJournal(t *testing.T) {
 	e := newEnded(t)
 	e.leaves(learner5, cluster.Learner, 0, records(0, 10, 0)...)
 	e.leaves(learner7, cluster.Learner, 0, records(0, 20, 0)...)
-	s := cluster.NewState(nil, e.dir, e.file.Cluster, e.file.Group, uint16(learner7))
+	s := statedir.NewState(nil, e.dir, e.file.Cluster, e.file.Group, uint16(learner7))
 	path := filepath.Join(e.dir, storage.LogBase(s, cluster.Learner)+".log-1")
 	data, err := os.ReadFile(path)
 	if err == nil {

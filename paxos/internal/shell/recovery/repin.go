@@ -11,6 +11,7 @@ import (
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 )
 
@@ -49,8 +50,8 @@ type pin struct {
 
 type pins []pin
 
-// openFounded is cluster.OpenFounded, but adds no file to a directory without bootstrap state.
-func openFounded(dir string) (*cluster.State, error) {
+// openFounded is statedir.OpenFounded, but adds no file to a directory without bootstrap state.
+func openFounded(dir string) (*statedir.State, error) {
 	names, err := listDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("state directory %s cannot be read: %w", dir, errors.Unwrap(err))
@@ -59,7 +60,7 @@ func openFounded(dir string) (*cluster.State, error) {
 	if !slices.ContainsFunc(names, isFounded) {
 		return nil, nil
 	}
-	return cluster.OpenFounded(dir)
+	return statedir.OpenFounded(dir)
 }
 
 // openPins locks and reads the pins that the directories have. Close them after an error too.

@@ -16,6 +16,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/internal/shell/verify"
 	"wirepaxos/paxos/wal"
@@ -23,7 +24,7 @@ import (
 
 // survivor is the on-disk state of one node of the old cluster.
 type survivor struct {
-	*cluster.State
+	*statedir.State
 	dir    string
 	id     uint16
 	stores []wal.Store
@@ -140,7 +141,8 @@ func (g *groupRecovery) open(dir string) error {
 		return err
 	}
 	for _, n := range g.pins.nodes(g.old) {
-		s := cluster.NewState(nil, dir, g.old.Cluster, g.old.Group, n.ID) // only for its file names
+		// It is only for its file names.
+		s := statedir.NewState(nil, dir, g.old.Cluster, g.old.Group, n.ID)
 		if !slices.Contains(logs, storage.LogBase(s, cluster.Acceptor)) &&
 			!slices.Contains(logs, storage.LogBase(s, cluster.Learner)) && filesOf(s, all) == nil {
 			continue

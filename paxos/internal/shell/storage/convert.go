@@ -10,6 +10,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/wal"
 )
 
@@ -80,7 +81,7 @@ func (l *NodeLog) Convert(saved paxos.Instance) error {
 	return nil
 }
 
-func removeOldJournal(s *cluster.State) error {
+func removeOldJournal(s *statedir.State) error {
 	names, err := s.Disk().List(s.Dir())
 	for _, name := range names {
 		if strings.HasPrefix(name, segmentPrefix(s, cluster.Learner)) &&

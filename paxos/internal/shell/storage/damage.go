@@ -14,6 +14,7 @@ import (
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/wal"
 )
 
@@ -28,7 +29,7 @@ const (
 // damage until the state is safe again. Meanwhile no damaged file is removed or overwritten.
 // wal/FORMAT.md, "Damaged files", has the rules.
 type Loss struct {
-	dir     *cluster.State
+	dir     *statedir.State
 	role    cluster.Roles
 	record  string // the first damage that was found, resolvedLoss, or "" without a file
 	resolve *wal.Work
@@ -40,7 +41,7 @@ type Loss struct {
 
 // ReadLoss reads the loss record of a role of node id. A record that is damaged or has a bad block
 // counts as a pending loss: that keeps all files, and ends with a new record.
-func ReadLoss(s *cluster.State, role cluster.Roles, id uint16) (*Loss, error) {
+func ReadLoss(s *statedir.State, role cluster.Roles, id uint16) (*Loss, error) {
 	l := &Loss{dir: s, role: role, files: []string{segmentPrefix(s, role)}}
 	if role == cluster.Learner {
 		l.files = append(l.files, l.checkpoint())
@@ -91,7 +92,7 @@ func (l *Loss) Err() error {
 
 func (l *Loss) path(name string) string { return filepath.Join(l.dir.Dir(), name) }
 
-func segmentPrefix(s *cluster.State, role cluster.Roles) string {
+func segmentPrefix(s *statedir.State, role cluster.Roles) string {
 	return LogBase(s, role) + ".log-"
 }
 

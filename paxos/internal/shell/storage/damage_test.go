@@ -20,6 +20,8 @@ import (
 	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
+	"wirepaxos/paxos/internal/shell/statefile"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )
@@ -31,7 +33,7 @@ type testLearner struct {
 	*Journal
 	t     *testing.T
 	file  *cluster.File
-	dir   *cluster.State
+	dir   *statedir.State
 	l     *paxos.Learner
 	app   transfer.State
 	now   paxos.Time
@@ -50,10 +52,10 @@ func newTestLearner(t *testing.T) *testLearner {
 	f.Sessions = 16
 	f.Nodes = []cluster.Node{cluster.NewNode(1, cluster.Replica)}
 	x := &testLearner{t: t, file: f, steps: -1, free: 1 << 40}
-	host, err := cluster.OpenState(t.TempDir(), f.Cluster, f.Group, 1)
+	host, err := statedir.OpenState(t.TempDir(), f.Cluster, f.Group, 1)
 	x.must(err)
 	t.Cleanup(func() { host.Close() })
-	x.dir = cluster.NewState(crashingDisk{host.Disk(), x}, host.Dir(), f.Cluster, f.Group, 1)
+	x.dir = statedir.NewState(crashingDisk{host.Disk(), x}, host.Dir(), f.Cluster, f.Group, 1)
 	x.must(x.start())
 	return x
 }
@@ -76,7 +78,7 @@ func (x *testLearner) step(change func() error) error {
 }
 
 type crashingDisk struct {
-	cluster.Disk
+	statefile.Disk
 	x *testLearner
 }
 
@@ -124,7 +126,7 @@ func (s crashingStore) SetAside() error {
 func (x *testLearner) start() (err error) {
 	f, sizes := x.file, config.Sizes{LogMemory: 1 << 14, LogSegment: testSegment}
 	log := &NodeLog{Dir: x.dir, Config: config.WAL(f, 1, &sizes, 256, sys.Random),
-		OpenStore: func(s *cluster.State, role cluster.Roles) (wal.Store, error) {
+		OpenStore: func(s *statedir.State, role cluster.Roles) (wal.Store, error) {
 			files, err := wal.OpenDir(s.Dir(), LogBase(s, role), testSegment)
 			x.must(err)
 			x.t.Cleanup(func() { files.Close() })

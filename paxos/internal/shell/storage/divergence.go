@@ -17,6 +17,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/frozen"
 	"wirepaxos/paxos/internal/shell/paced"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/verify"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
@@ -31,7 +32,7 @@ const (
 
 // ReadRecord reads what the last run has recorded. If that is damaged or lost, the replica serves
 // only after a check has confirmed its state.
-func ReadRecord(s *cluster.State) (r verify.Record, err error) {
+func ReadRecord(s *statedir.State) (r verify.Record, err error) {
 	file, err := s.Open(recordFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, nil
@@ -48,7 +49,7 @@ func ReadRecord(s *cluster.State) (r verify.Record, err error) {
 }
 
 // WriteRecord replaces the result of the last consistency check.
-func WriteRecord(s *cluster.State, r verify.Record) error {
+func WriteRecord(s *statedir.State, r verify.Record) error {
 	return s.Replace(recordFile, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, recordFormat, r.Health, r.Instance, r.Sources, r.Copied)
 		return err
@@ -73,7 +74,7 @@ type Evidence struct {
 const memoryFile = "memory.checkpoint"
 
 // Enable makes e preserve the files of learner id. s must be on the host's file system.
-func (e *Evidence) Enable(id uint16, s *cluster.State) {
+func (e *Evidence) Enable(id uint16, s *statedir.State) {
 	e.work = wal.NewWork(fmt.Sprintf("learner %d", id),
 		"cannot keep its files for inspection, and is not repaired until it can",
 		func() error {
@@ -114,7 +115,7 @@ func (e *Evidence) Poll(now paxos.Time, start func(*wal.Work)) {
 }
 
 // keep writes the directory, unless an earlier run has done so for the same check.
-func (e *Evidence) keep(s *cluster.State, write frozen.Write) error {
+func (e *Evidence) keep(s *statedir.State, write frozen.Write) error {
 	prefix := "diverged-" + s.Base() + "-"
 	name := fmt.Sprint(prefix, e.check)
 	dir := filepath.Join(s.Dir(), name)

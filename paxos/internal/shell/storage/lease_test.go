@@ -9,6 +9,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/wal"
 )
 
@@ -28,7 +29,7 @@ func newTenant(t *testing.T, dir string, place uint64) *tenant {
 	}
 	t.Cleanup(func() { _ = files.Close() })
 	l := &NodeLog{Config: config,
-		OpenStore: func(*cluster.State, cluster.Roles) (wal.Store, error) { return files, nil }}
+		OpenStore: func(*statedir.State, cluster.Roles) (wal.Store, error) { return files, nil }}
 	old, err := l.OpenVotes(nil)
 	if old != nil {
 		l.WAL = old.Log()
@@ -126,7 +127,7 @@ func TestOnlyAnotherPlaceWaits(t *testing.T) {
 }
 
 func TestMountID(t *testing.T) {
-	id := func(dir string) uint64 { return MountID(cluster.NewState(nil, dir, 1, 1, 1)) }
+	id := func(dir string) uint64 { return MountID(statedir.NewState(nil, dir, 1, 1, 1)) }
 	dir := t.TempDir()
 	if id(dir) != id(dir+"/.") || id(dir) == id(t.TempDir()) {
 		t.Error("the id is not that of the directory")

@@ -17,6 +17,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/wal"
 )
 
@@ -71,7 +72,7 @@ func (l *Log) TakeWakeup(now paxos.Time) bool {
 }
 
 // LogBase returns the prefix of the names of a log's files. The node's log has the acceptor's.
-func LogBase(s *cluster.State, role cluster.Roles) string {
+func LogBase(s *statedir.State, role cluster.Roles) string {
 	if role == cluster.Learner {
 		return s.Base() + ".learner"
 	}
@@ -88,7 +89,7 @@ type Writers struct {
 }
 
 // Open opens the files of a log in the node's state directory.
-func (w *Writers) Open(s *cluster.State, role cluster.Roles) (wal.Store, error) {
+func (w *Writers) Open(s *statedir.State, role cluster.Roles) (wal.Store, error) {
 	f, err := wal.OpenDir(s.Dir(), LogBase(s, role), config.DefaultSizes().LogSegment)
 	if err != nil {
 		return nil, err

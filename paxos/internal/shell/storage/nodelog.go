@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/wal"
 )
 
@@ -12,9 +13,9 @@ import (
 // first, and continues or resets it. Then the learner reads its own part.
 type NodeLog struct {
 	Log
-	Dir       *cluster.State
+	Dir       *statedir.State
 	Config    wal.Config
-	OpenStore func(*cluster.State, cluster.Roles) (wal.Store, error)
+	OpenStore func(*statedir.State, cluster.Roles) (wal.Store, error)
 	HadHole   bool    // the start saw a damaged place
 	Unread    *Unread // nil: the start could read everything
 

@@ -11,12 +11,13 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 )
 
 // Pin is a node's persistent bootstrap state: a bootstrap.Status and a checksum. It is in the file
 // founded.pin until the node's state record takes it over.
 type Pin struct {
-	*cluster.State
+	*statedir.State
 	identity uint64 // stored in the directory; 0: none yet
 	isEmpty  bool   // the directory had no cluster, and this process has pinned none
 }
@@ -32,7 +33,7 @@ var ErrArrived = errors.New("the state of a cluster was copied into it")
 // OpenPin locks the pin and reads it. The status is nil at a first start, and if it was lost with
 // the state record: see Lost.
 func OpenPin(dir string) (*Pin, *bootstrap.Status, error) {
-	state, err := cluster.OpenFounded(dir)
+	state, err := statedir.OpenFounded(dir)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -41,7 +42,7 @@ func OpenPin(dir string) (*Pin, *bootstrap.Status, error) {
 
 // ReadPin is OpenPin for the files of State.Founded, which may be on a simulated disk. After an
 // error it closes them.
-func ReadPin(state *cluster.State) (*Pin, *bootstrap.Status, error) {
+func ReadPin(state *statedir.State) (*Pin, *bootstrap.Status, error) {
 	p := &Pin{State: state}
 	saved, err := p.load()
 	if err != nil {
@@ -58,7 +59,7 @@ func ReadPin(state *cluster.State) (*Pin, *bootstrap.Status, error) {
 func (p *Pin) load() (*bootstrap.Status, error) {
 	data, err := p.read("pin")
 	if errors.Is(err, fs.ErrNotExist) {
-		logs, err := cluster.LogsOn(p.Disk(), p.Dir())
+		logs, err := statedir.LogsOn(p.Disk(), p.Dir())
 		if len(logs) > 0 && !p.Lost() {
 			err = fmt.Errorf("it has the log of a cluster (%s.*) but %w: start it with that "+
 				"cluster's file (--config), or name an empty directory", logs[0], ErrNoPin)
@@ -144,7 +145,7 @@ func (p *Pin) Update(ending string, data []byte) error {
 
 // RelistFile gives the nodes of s to the copy of the cluster file in a state directory, which a
 // disaster recovery starts from. If that copy is missing, the next start writes it.
-func RelistFile(state *cluster.State, s bootstrap.Status) error {
+func RelistFile(state *statedir.State, s bootstrap.Status) error {
 	p := &Pin{State: state.Founded()}
 	text, err := p.read("toml")
 	if errors.Is(err, fs.ErrNotExist) {

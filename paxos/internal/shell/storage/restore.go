@@ -12,6 +12,7 @@ import (
 	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/shell/app"
 	"wirepaxos/paxos/internal/shell/frozen"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )
@@ -152,7 +153,7 @@ type Checkpoint struct {
 
 // RestoreCheckpoint loads the checkpoint, if there is an intact one, into l and into app, which may
 // be nil. same is the result of s.SameSessions.
-func RestoreCheckpoint(f *cluster.File, s *cluster.State, l *paxos.Learner, app transfer.State,
+func RestoreCheckpoint(f *cluster.File, s *statedir.State, l *paxos.Learner, app transfer.State,
 	same bool) (c Checkpoint, err error) {
 	verified, fault, err := verifyCheckpoint(s, app)
 	switch {

@@ -10,6 +10,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/wal"
 )
 
@@ -19,7 +20,7 @@ func TestCheckpointIsMeasured(t *testing.T) {
 	f := cluster.New()
 	f.Window, f.ValueBytes = 1<<12, 1<<20
 	f.Nodes = []cluster.Node{cluster.NewNode(1, cluster.Replica)}
-	dir, err := cluster.OpenState(t.TempDir(), f.Cluster, f.Group, 1)
+	dir, err := statedir.OpenState(t.TempDir(), f.Cluster, f.Group, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statedir"
 )
 
 // StuckFile is the suffix of the file that has a replica's Stuck.
@@ -55,7 +55,7 @@ func ParseStuck(content []byte) *Stuck {
 }
 
 // ReadStuck returns nil if the file is missing or damaged.
-func ReadStuck(s *cluster.State) (*Stuck, error) {
+func ReadStuck(s *statedir.State) (*Stuck, error) {
 	file, err := s.Open(StuckFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

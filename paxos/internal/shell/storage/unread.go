@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/remedy"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )
@@ -94,7 +94,7 @@ func (l *NodeLog) IsHeld() bool { return l.wasPaused && l.WAL.Growth() == 0 }
 
 // verifyCheckpoint reads a node's checkpoint to its end. A second try is cheaper than a start
 // without it. app may cancel that, and may be nil.
-func verifyCheckpoint(s *cluster.State, app transfer.State) (v wal.Verified, fault, err error) {
+func verifyCheckpoint(s *statedir.State, app transfer.State) (v wal.Verified, fault, err error) {
 	for range 2 {
 		var file io.ReadCloser
 		file, err = s.Open(CheckpointFile)
@@ -131,7 +131,7 @@ func withRemedy(path string, err error) error {
 	return fmt.Errorf("%w: %s", err, remedy.For(path, err))
 }
 
-func checkpointPath(s *cluster.State) string {
+func checkpointPath(s *statedir.State) string {
 	return filepath.Join(s.Dir(), s.Base()+"."+CheckpointFile)
 }
 

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/bootstrap"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/node/internal/transport"
 )
 
@@ -94,7 +94,7 @@ func (m *Tracker) answerClaimed(h bootstrap.Header, v *View) {
 
 // claimedBy returns a copy of the view for a node whose cluster is a second one. answer is that of
 // a member of the first cluster, or of a peer that knows of it.
-func (v *View) claimedBy(answer []byte, state *cluster.State) *View {
+func (v *View) claimedBy(answer []byte, state *statedir.State) *View {
 	a, _ := bootstrap.Parse(answer) // a damaged file leaves zeros in the text
 	sender := fmt.Sprintf("node %d (%s)", a.ID, a.Node(a.ID).Address)
 	why := fmt.Sprintf("this node's address belongs to cluster 0x%016x, which is older, as its %s "+
@@ -113,13 +113,13 @@ func (v *View) claimedBy(answer []byte, state *cluster.State) *View {
 	return &next
 }
 
-func claimPath(state *cluster.State) string {
+func claimPath(state *statedir.State) string {
 	return filepath.Join(state.Dir(), state.Base()+"."+claimEnding)
 }
 
 // withKeptClaim returns the view of a starting node, claimed if it was in an earlier run. It checks
 // a mark of release 0.5.0 again. If that mark only quotes a peer, the peer repeats a true claim.
-func (v *View) withKeptClaim(state *cluster.State, warn func(string, ...any)) (*View, error) {
+func (v *View) withKeptClaim(state *statedir.State, warn func(string, ...any)) (*View, error) {
 	file, err := state.Open(claimEnding)
 	if errors.Is(err, fs.ErrNotExist) {
 		return v, nil
@@ -139,7 +139,7 @@ func (v *View) withKeptClaim(state *cluster.State, warn func(string, ...any)) (*
 	return v.claimedBy(answer, state), err
 }
 
-func keepClaim(state *cluster.State, answer []byte) error {
+func keepClaim(state *statedir.State, answer []byte) error {
 	return state.Replace(claimEnding, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "%s%s", answer, byOrigin)
 		return err

@@ -15,6 +15,7 @@ import (
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/node/internal/transport"
 	"wirepaxos/paxos/seal"
@@ -55,7 +56,7 @@ func newPeer1(t *testing.T, founders uint16, keys seal.Keys, fenced bool) *peer1
 			p.port.Addrs[id] = fakeport.Addr(id)
 		}
 	}
-	state, err := cluster.OpenState(t.TempDir(), f.Cluster, f.Group, 1)
+	state, err := statedir.OpenState(t.TempDir(), f.Cluster, f.Group, 1)
 	must(t, err)
 	t.Cleanup(func() { state.Close() })
 	draw := func() uint64 { return nonce }

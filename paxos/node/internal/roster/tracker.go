@@ -12,6 +12,7 @@ import (
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/internal/shell/config"
+	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/node/internal/transport"
 	"wirepaxos/paxos/wal"
@@ -21,7 +22,7 @@ import (
 type Config struct {
 	File  *cluster.File // it has a Charter
 	Node  paxos.NodeID
-	State *cluster.State // of that node; a client needs none
+	State *statedir.State // of that node; a client needs none
 	Net   *transport.Transport
 	Keyed bool // frames are authenticated
 	Join  bool // a replica that is no member at its start asks to be added

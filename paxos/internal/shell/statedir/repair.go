@@ -1,4 +1,4 @@
-package cluster
+package statedir
 
 import (
 	"cmp"
@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/paxos/cluster"
 )
 
 // lostPrefix begins the names of the files of a node that has lost its record. Their extension
@@ -21,7 +23,7 @@ const lostPrefix = "lost-"
 // rewrites a copy that is damaged, missing or older. If both are lost, it sets all files of the
 // node aside, and begins a record without a right to vote. In format 1 it only removes
 // temporary files.
-func (s *State) Repair(f *File, warn func(format string, args ...any)) error {
+func (s *State) Repair(f *cluster.File, warn func(format string, args ...any)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.removeTemporaries()

@@ -1,4 +1,4 @@
-package cluster
+package statedir
 
 import (
 	"bytes"
@@ -16,7 +16,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/bootstrap"
+	"wirepaxos/paxos/internal/shell/statefile"
 )
 
 const (
@@ -37,13 +39,13 @@ func pinOf(cluster uint64, o bootstrap.Origin) string {
 }
 
 // recordFile is the cluster of node 3, a replica that has bootstrapped it.
-func recordFile(storage Storage) *File {
-	return &File{Cluster: 7, Group: 1, Storage: storage, Charter: []byte(testPin),
-		Nodes: []Node{{ID: 3, Roles: Replica, Identity: testIdentity}}}
+func recordFile(storage cluster.Storage) *cluster.File {
+	return &cluster.File{Cluster: 7, Group: 1, Storage: storage, Charter: []byte(testPin),
+		Nodes: []cluster.Node{{ID: 3, Roles: cluster.Replica, Identity: testIdentity}}}
 }
 
-func nodeOn(d Disk) *State    { return NewState(d, "dir", 7, 1, 3) }
-func foundedOn(d Disk) *State { return &State{disk: d, dir: "dir", base: foundedBase} }
+func nodeOn(d statefile.Disk) *State    { return NewState(d, "dir", 7, 1, 3) }
+func foundedOn(d statefile.Disk) *State { return &State{disk: d, dir: "dir", base: foundedBase} }
 
 func noErrors(t *testing.T, errs ...error) {
 	t.Helper()
@@ -53,26 +55,27 @@ func noErrors(t *testing.T, errs ...error) {
 }
 
 // format1Disk returns the directory of a node of f that has used every small file.
-func format1Disk(t *testing.T, f *File) *crashDisk {
+func format1Disk(t *testing.T, f *cluster.File) *crashDisk {
 	d := newCrashDisk()
 	s := nodeOn(d)
 	_, _, roundsErr := s.ReserveRounds(1, 10)
 	_, startErr := CountStartTicks([]*State{s}, 1000)
 	noErrors(t, roundsErr, startErr, s.Mark(), s.MarkSessions(f),
-		KeepIdentity(d, "dir", testIdentity), s.Replace(keyVerify, writes([]byte(testVerify))),
-		s.Replace("log-1", writes([]byte("votes"))),
-		foundedOn(d).Replace(keyPin, writes(withSum(f.Charter))))
+		statefile.KeepIdentity(d, "dir", testIdentity),
+		s.Replace(keyVerify, statefile.Writes([]byte(testVerify))),
+		s.Replace("log-1", statefile.Writes([]byte("votes"))),
+		foundedOn(d).Replace(keyPin, statefile.Writes(withSum(f.Charter))))
 	return d.after(keepsAll)
 }
 
-func format2Disk(t *testing.T, f *File) *crashDisk {
+func format2Disk(t *testing.T, f *cluster.File) *crashDisk {
 	d := format1Disk(t, f)
 	noErrors(t, nodeOn(d).Upgrade(f))
 	return d.after(keepsSynced)
 }
 
 // repaired starts node 3, and returns what it warns of.
-func repaired(t *testing.T, d Disk, f *File) (s *State, said string) {
+func repaired(t *testing.T, d statefile.Disk, f *cluster.File) (s *State, said string) {
 	t.Helper()
 	s = nodeOn(d)
 	noErrors(t, s.Repair(f,
@@ -90,7 +93,7 @@ func textOf(s *State, ending string) string {
 }
 
 // contents returns all that a start reads of the small state of node 3.
-func contents(d Disk) string {
+func contents(d statefile.Disk) string {
 	s := nodeOn(d)
 	text := fmt.Sprintln(holds(d, "dir", testIdentity), textOf(s, keyVerify),
 		textOf(foundedOn(d), keyPin), s.Lost())
@@ -135,7 +138,7 @@ func atEveryCut(start *crashDisk, do func(*crashDisk), check func(d *crashDisk, 
 
 func TestUpgradeAtEveryCut(t *testing.T) {
 	const files = "(format-2) log-1 state-1 state-2"
-	for _, storage := range []Storage{StorageWAL, StorageMemory} {
+	for _, storage := range []cluster.Storage{cluster.StorageWAL, cluster.StorageMemory} {
 		f := recordFile(storage)
 		start := format1Disk(t, f)
 		want := contents(start)
@@ -155,7 +158,7 @@ func TestUpgradeAtEveryCut(t *testing.T) {
 
 // Up to release 0.10.0, a node without a log has left three empty files beside its record.
 func TestEmptyOldFilesAreAccepted(t *testing.T) {
-	f := recordFile(StorageMemory)
+	f := recordFile(cluster.StorageMemory)
 	d := format2Disk(t, f)
 	want, files := contents(d), listing(d)
 	noErrors(t, nodeOn(d).ensureEmpty(keyMarker), nodeOn(d).ensureEmpty(keyRounds),
@@ -171,7 +174,7 @@ func TestEmptyOldFilesAreAccepted(t *testing.T) {
 }
 
 func TestRepairLeavesFormat1(t *testing.T) {
-	f := recordFile(StorageWAL)
+	f := recordFile(cluster.StorageWAL)
 	d := format1Disk(t, f)
 	if _, said := repaired(t, d, f); said != "" || len(d.ops) > 0 {
 		t.Errorf("it says %q, and does %v", said, d.ops)
@@ -180,9 +183,10 @@ func TestRepairLeavesFormat1(t *testing.T) {
 
 // An older program may run between a crash of Upgrade and the next start.
 func TestOldFilesRaiseTheRecord(t *testing.T) {
-	f := recordFile(StorageWAL)
+	f := recordFile(cluster.StorageWAL)
 	d := format2Disk(t, f)
-	noErrors(t, nodeOn(d).replaceFile(keyRounds, writes(nodeOn(d).encode(keyRounds, 500))))
+	noErrors(t, nodeOn(d).replaceFile(keyRounds,
+		statefile.Writes(nodeOn(d).encode(keyRounds, 500))))
 	repaired(t, d, f)
 	if first, _, err := nodeOn(d).ReserveRounds(1, 1); first != 500 {
 		t.Errorf("round %d, %v, in %s", first, err, listing(d))
@@ -191,7 +195,7 @@ func TestOldFilesRaiseTheRecord(t *testing.T) {
 
 // A failed Upgrade may have left a copy, which the next start prefers to the old files.
 func TestChangesAfterAFailedUpgrade(t *testing.T) {
-	f := recordFile(StorageWAL)
+	f := recordFile(cluster.StorageWAL)
 	for at := range 12 {
 		d := format1Disk(t, f)
 		d.failAt, d.err = at, unix.ENOSPC
@@ -199,7 +203,7 @@ func TestChangesAfterAFailedUpgrade(t *testing.T) {
 		if err := s.Upgrade(f); !errors.Is(err, unix.ENOSPC) {
 			t.Fatalf("step %d: %v", at, err)
 		}
-		noErrors(t, s.Replace(keyVerify, writes([]byte("later"))))
+		noErrors(t, s.Replace(keyVerify, statefile.Writes([]byte("later"))))
 		if got := textOf(nodeOn(d.after(keepsSynced)), keyVerify); got != "later" {
 			t.Errorf("step %d: %q", at, got)
 		}
@@ -208,7 +212,7 @@ func TestChangesAfterAFailedUpgrade(t *testing.T) {
 
 // Either copy alone has every change that was acted on.
 func TestBothCopiesAtEveryCut(t *testing.T) {
-	f := recordFile(StorageWAL)
+	f := recordFile(cluster.StorageWAL)
 	var used uint64
 	atEveryCut(format2Disk(t, f), func(d *crashDisk) {
 		used = 11
@@ -227,7 +231,7 @@ func TestBothCopiesAtEveryCut(t *testing.T) {
 }
 
 func TestOneCopyIsRepaired(t *testing.T) {
-	f := recordFile(StorageWAL)
+	f := recordFile(cluster.StorageWAL)
 	start := format2Disk(t, f)
 	older := start.cached[testBase+"state-1"].cached
 	_, _, err := nodeOn(start).ReserveRounds(1, 10)
@@ -265,7 +269,7 @@ func TestOneCopyIsRepaired(t *testing.T) {
 }
 
 func TestOneCopyIsEnoughOnAFullDisk(t *testing.T) {
-	f := recordFile(StorageWAL)
+	f := recordFile(cluster.StorageWAL)
 	d := format2Disk(t, f)
 	delete(d.cached, testBase+"state-1")
 	d.failAt, d.err = 0, unix.ENOSPC
@@ -283,7 +287,7 @@ func TestOneCopyIsEnoughOnAFullDisk(t *testing.T) {
 }
 
 func TestBothCopiesAreLost(t *testing.T) {
-	f := recordFile(StorageWAL)
+	f := recordFile(cluster.StorageWAL)
 	f.Charter = nil
 	for name, harm := range map[string]func(*crashDisk, string){
 		"deleted": func(d *crashDisk, path string) { delete(d.cached, path) },
@@ -293,7 +297,7 @@ func TestBothCopiesAreLost(t *testing.T) {
 		},
 	} {
 		start := format2Disk(t, f)
-		noErrors(t, KeepIdentity(start, "dir", testIdentity)) // another group may hold it
+		noErrors(t, statefile.KeepIdentity(start, "dir", testIdentity)) // another group may hold it
 		harm(start, testBase+"state-1")
 		harm(start, testBase+"state-2")
 		if _, _, err := nodeOn(start).ReserveRounds(1, 1); err == nil || !foundedOn(start).Lost() {
@@ -311,7 +315,7 @@ func TestBothCopiesAreLost(t *testing.T) {
 }
 
 func TestLostFilesAreBounded(t *testing.T) {
-	f := recordFile(StorageWAL)
+	f := recordFile(cluster.StorageWAL)
 	d := format2Disk(t, f)
 	for i := range 5 {
 		delete(d.cached, testBase+"state-1")
@@ -320,7 +324,7 @@ func TestLostFilesAreBounded(t *testing.T) {
 		if !strings.Contains(said, "rejoins as an empty node") {
 			t.Errorf("it says %q", said)
 		}
-		noErrors(t, s.Replace("log-1", writes(fmt.Append(nil, i))))
+		noErrors(t, s.Replace("log-1", statefile.Writes(fmt.Append(nil, i))))
 	}
 	first, _ := d.read(lostLog + "first")
 	latest, _ := d.read(lostLog + "latest")
@@ -344,11 +348,11 @@ func (d unreadableDisk) Open(path string) (io.ReadCloser, error) {
 
 // A record that may be intact is not lost: the node does not start, and changes nothing.
 func TestRecordsThatAreNotLost(t *testing.T) {
-	f := recordFile(StorageWAL)
+	f := recordFile(cluster.StorageWAL)
 	d, later := format2Disk(t, f), format2Disk(t, f)
 	delete(d.cached, testBase+"state-1")
 	later.cached[testBase+"state-1"].cached = withSum([]byte("wirepaxos state version=3 x\n"))
-	for want, disk := range map[string]Disk{"of a later release": later,
+	for want, disk := range map[string]statefile.Disk{"of a later release": later,
 		"cannot be read": unreadableDisk{d, testBase + "state-2"}} {
 		if err := nodeOn(disk).Repair(f, t.Errorf); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v, want %q", err, want)
@@ -361,14 +365,14 @@ func TestRecordsThatAreNotLost(t *testing.T) {
 
 // After a disaster recovery no loss takes a node back to its old cluster.
 func TestPinOfAnEndedCluster(t *testing.T) {
-	f, next := recordFile(StorageWAL), recordFile(StorageWAL)
+	f, next := recordFile(cluster.StorageWAL), recordFile(cluster.StorageWAL)
 	next.Cluster, next.Charter = 9, []byte(pinOf(9,
 		bootstrap.Origin{Root: 7, Parent: 7, Born: 200}))
 	pin := withSum(next.Charter)
 	atEveryCut(format2Disk(t, f),
 		func(d *crashDisk) {
-			noErrors(t, foundedOn(d).Replace("old.toml", writes(f.Encode())),
-				foundedOn(d).Replace(keyPin, writes(pin)))
+			noErrors(t, foundedOn(d).Replace("old.toml", statefile.Writes(f.Encode())),
+				foundedOn(d).Replace(keyPin, statefile.Writes(pin)))
 		},
 		func(d *crashDisk, done bool) {
 			if done && !pinIsGone(d.after(keepsAll), "dir/founded.pin") {
@@ -399,14 +403,15 @@ func pinIsGone(d *crashDisk, deleted ...string) bool {
 
 // Nodes and groups share a directory, and upgrade while their roles write.
 func TestRecordsInOneDirectory(t *testing.T) {
-	dir, f := t.TempDir(), recordFile(StorageMemory)
+	dir, f := t.TempDir(), recordFile(cluster.StorageMemory)
 	f.Charter, f.Groups = nil, []uint16{1, 2}
-	f.Nodes = append(f.Nodes, Node{ID: 4, Roles: Replica}, Node{ID: 5, Roles: Replica})
+	f.Nodes = append(f.Nodes, cluster.Node{ID: 4, Roles: cluster.Replica},
+		cluster.Node{ID: 5, Roles: cluster.Replica})
 	noErrors(t, f.KeepIdentities(dir))
 	var all sync.WaitGroup
 	for _, g := range f.Split() {
 		for _, n := range g.Nodes[:2] {
-			s := NewState(hostDisk{}, dir, 7, g.Group, n.ID)
+			s := NewState(statefile.HostDisk{}, dir, 7, g.Group, n.ID)
 			for _, do := range []func() error{s.Mark, func() error { return s.Upgrade(g) },
 				func() error { _, _, err := s.ReserveRounds(1, 10); return err }} {
 				all.Go(func() {
@@ -420,7 +425,7 @@ func TestRecordsInOneDirectory(t *testing.T) {
 	all.Wait()
 	for _, g := range f.Split() {
 		for _, n := range g.Nodes[:2] {
-			r, _ := readRecord(hostDisk{}, dir, NewState(nil, dir, 7, g.Group, n.ID).base)
+			r, _ := readRecord(statefile.HostDisk{}, dir, NewState(nil, dir, 7, g.Group, n.ID).base)
 			if want := map[string]string{keyMarker: "1", keyRounds: "11",
 				keyIdentity: fmt.Sprintf("%016x", n.Identity)}; !maps.Equal(r.values, want) {
 				t.Errorf("node %d of group %d has %v", n.ID, g.Group, r.values)
@@ -428,7 +433,7 @@ func TestRecordsInOneDirectory(t *testing.T) {
 		}
 	}
 	files, _ := filepath.Glob(filepath.Join(dir, "*.identity"))
-	if len(files) != 1 || !holds(hostDisk{}, dir, f.Nodes[2].Identity) {
+	if len(files) != 1 || !holds(statefile.HostDisk{}, dir, f.Nodes[2].Identity) {
 		t.Errorf("node 5 has not upgraded, and these are left: %v", files)
 	}
 }
@@ -436,7 +441,7 @@ func TestRecordsInOneDirectory(t *testing.T) {
 func TestCheckLock(t *testing.T) {
 	for want, harm := range map[string]func(s *State) error{
 		"deleted":  func(s *State) error { return os.RemoveAll(s.dir) },
-		"replaced": func(s *State) error { return s.replaceFile("lock", writes(nil)) },
+		"replaced": func(s *State) error { return s.replaceFile("lock", statefile.Writes(nil)) },
 	} {
 		s, err := OpenState(filepath.Join(t.TempDir(), "state"), 7, 1, 3)
 		noErrors(t, err)

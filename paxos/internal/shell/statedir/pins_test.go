@@ -1,10 +1,12 @@
-package cluster
+package statedir
 
 import (
 	"strings"
 	"testing"
 
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/bootstrap"
+	"wirepaxos/paxos/internal/shell/statefile"
 )
 
 // waitingPin is founded.pin of a node that has only waited.
@@ -13,11 +15,11 @@ var waitingPin = withSum(bootstrap.Status{ID: 3, Identity: 5,
 
 // leave writes a file as an earlier process has left it.
 func leave(t *testing.T, s *State, ending string, data []byte) {
-	noErrors(t, s.replaceFile(ending, writes(data)))
+	noErrors(t, s.replaceFile(ending, statefile.Writes(data)))
 }
 
 // secondCluster leaves the record of cluster 5, which was bootstrapped after cluster 7.
-func secondCluster(t *testing.T, d Disk, values map[string]string) {
+func secondCluster(t *testing.T, d statefile.Disk, values map[string]string) {
 	s := NewState(d, "dir", 5, 1, 3)
 	values[keyPin] = pinOf(5, bootstrap.Origin{Root: 5, Born: 200})
 	leave(t, s, copyEndings[0], encodeRecord(s.base, 1, values))
@@ -25,26 +27,26 @@ func secondCluster(t *testing.T, d Disk, values map[string]string) {
 
 // A node's real state counts, whatever a node that had waited in its directory has left there.
 func TestRealStateOutranksWaiting(t *testing.T) {
-	for name, left := range map[string]func(d Disk){
-		"a waiting pin": func(d Disk) { leave(t, foundedOn(d), keyPin, waitingPin) },
-		"a voided record": func(d Disk) {
+	for name, left := range map[string]func(d statefile.Disk){
+		"a waiting pin": func(d statefile.Disk) { leave(t, foundedOn(d), keyPin, waitingPin) },
+		"a voided record": func(d statefile.Disk) {
 			leave(t, foundedOn(d), keyPin, waitingPin)
 			leave(t, nodeOn(d), unpinnedEnding, nil)
 		},
-		"a voided record, after an earlier recovery": func(d Disk) {
-			leave(t, foundedOn(d), "old.toml", (&File{Cluster: 6}).Encode())
+		"a voided record, after an earlier recovery": func(d statefile.Disk) {
+			leave(t, foundedOn(d), "old.toml", (&cluster.File{Cluster: 6}).Encode())
 			leave(t, foundedOn(d), keyPin, waitingPin)
 			leave(t, nodeOn(d), unpinnedEnding, nil)
 		},
-		"a cluster that has not begun": func(d Disk) {
+		"a cluster that has not begun": func(d statefile.Disk) {
 			leave(t, foundedOn(d), keyPin, withSum([]byte(pinOf(5, bootstrap.Origin{}))))
 		},
-		"a cluster in which nobody has voted": func(d Disk) {
+		"a cluster in which nobody has voted": func(d statefile.Disk) {
 			secondCluster(t, d, map[string]string{})
 			leave(t, nodeOn(d), unpinnedEnding, nil)
 		},
 	} {
-		f := recordFile(StorageWAL)
+		f := recordFile(cluster.StorageWAL)
 		d := format2Disk(t, f)
 		left(d)
 		for start := range 2 {
@@ -57,8 +59,8 @@ func TestRealStateOutranksWaiting(t *testing.T) {
 }
 
 func TestWaitingVoidsNothing(t *testing.T) {
-	d := format2Disk(t, recordFile(StorageWAL))
-	noErrors(t, foundedOn(d).Replace(keyPin, writes(waitingPin)))
+	d := format2Disk(t, recordFile(cluster.StorageWAL))
+	noErrors(t, foundedOn(d).Replace(keyPin, statefile.Writes(waitingPin)))
 	if d.cached[testBase+unpinnedEnding] != nil {
 		t.Error(listing(d))
 	}
@@ -67,7 +69,7 @@ func TestWaitingVoidsNothing(t *testing.T) {
 // Both clusters may have answered writes, so only the operator can choose.
 func TestTwoClustersThatRan(t *testing.T) {
 	for _, isVoided := range []bool{false, true} {
-		f := recordFile(StorageWAL)
+		f := recordFile(cluster.StorageWAL)
 		d := format2Disk(t, f)
 		secondCluster(t, d, map[string]string{keyMarker: "1"})
 		if isVoided {

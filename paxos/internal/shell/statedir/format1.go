@@ -1,7 +1,6 @@
-package cluster
+package statedir
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -12,43 +11,37 @@ import (
 	"strconv"
 	"strings"
 
-	"wirepaxos/internal/crc32c"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statefile"
 )
 
 // In format 1 each value of the state record is a file, with its key as extension. A number is one
 // line of text with a CRC-32C. A node whose .rounds or .marker file alone was deleted has forgotten
 // its promises, and does not know it: delete its identity too.
 
-// stateVersion is the version of the files' content.
-const stateVersion = 1
-
 // counters are the numbers that never decrease.
 var counters = []string{keyRounds, keyMarker, keyStarts, keyTicks}
 
 // encode returns the content of a file.
 func (s *State) encode(ending string, value uint64) []byte {
-	line := fmt.Appendf(nil, "wirepaxos %s version=%d %s value=%d", ending,
-		stateVersion, s.id, value)
-	return fmt.Appendf(line, " crc32c=0x%08x\n", crc32c.Update(0, line))
+	return statefile.EncodeNumber(ending, s.id, value)
 }
 
 // decode returns the value of a file that is exactly what encode returns for it.
 func (s *State) decode(ending string, data []byte) (value uint64, ok bool) {
-	_, rest, _ := bytes.Cut(data, []byte(" value="))
-	digits, _, _ := bytes.Cut(rest, []byte(" "))
-	value, err := strconv.ParseUint(string(digits), 10, 64)
+	value, ok = statefile.DecodeNumber(ending, s.id, data)
 	inRange := ending != keyRounds || value >= 1 && value <= MaxRound
-	return value, err == nil && inRange && bytes.Equal(data, s.encode(ending, value))
+	return value, ok && inRange
 }
 
 // readNumberFile returns the number in a file of this node, or 0 if there is none.
 func (s *State) readNumberFile(ending, until, remedy string) (uint64, error) {
-	data, err := read(s.disk, s.path(ending))
+	data, err := statefile.Read(s.disk, s.path(ending))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
 	if err != nil {
-		return 0, unreadable(s.path(ending), until, err)
+		return 0, statefile.Unreadable(s.path(ending), until, err)
 	}
 	value, ok := s.decode(ending, data)
 	if !ok {
@@ -99,7 +92,7 @@ func (s *State) mergeFormat1(values map[string]string) error {
 
 // Upgrade moves the small files of a node of f into its state record, which older programs cannot
 // read. It writes nothing if that is done. After an error it may be called again.
-func (s *State) Upgrade(f *File) error {
+func (s *State) Upgrade(f *cluster.File) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := cmp.Or(s.closed, s.intact()); err != nil {
@@ -117,7 +110,7 @@ func (s *State) Upgrade(f *File) error {
 }
 
 // upgrade brings both copies up to date, and only then removes the files that they replace.
-func (s *State) upgrade(f *File) error {
+func (s *State) upgrade(f *cluster.File) error {
 	n, _ := f.Node(s.node) // a node that the file lacks has no identity
 	values := maps.Clone(s.record.values)
 	identities, err := s.ownIdentities(f, n)
@@ -159,7 +152,7 @@ func (s *State) upgrade(f *File) error {
 
 // ownIdentities returns the digits of the identities that belong into the record of n. A directory
 // that bootstraps has one node, so all of its identities do.
-func (s *State) ownIdentities(f *File, n Node) ([]string, error) {
+func (s *State) ownIdentities(f *cluster.File, n cluster.Node) ([]string, error) {
 	held, err := identities(s.disk, s.dir)
 	own := strings.Fields(s.record.values[keyIdentity])
 	for identity := range held {
@@ -176,10 +169,10 @@ func (s *State) ownIdentities(f *File, n Node) ([]string, error) {
 
 // ensureEmpty makes a file of this node an empty one, unless it is.
 func (s *State) ensureEmpty(ending string) error {
-	if data, err := read(s.disk, s.path(ending)); err == nil && len(data) == 0 {
+	if data, err := statefile.Read(s.disk, s.path(ending)); err == nil && len(data) == 0 {
 		return nil
 	}
-	return s.replaceFile(ending, writes(nil))
+	return s.replaceFile(ending, statefile.Writes(nil))
 }
 
 // remove durably removes those of the files that exist.

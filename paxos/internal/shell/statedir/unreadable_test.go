@@ -1,4 +1,4 @@
-package cluster
+package statedir
 
 import (
 	"errors"
@@ -14,6 +14,8 @@ import (
 
 	"wirepaxos/internal/disktest"
 	"wirepaxos/internal/tier"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statefile"
 )
 
 // flakyDisk fails its reads from number from on, and before number to.
@@ -46,7 +48,7 @@ func (d *flakyDisk) List(dir string) ([]string, error) {
 }
 
 // decisions returns what a start of node 3 concludes from its small files.
-func decisions(d Disk, f *File) (string, error) {
+func decisions(d statefile.Disk, f *cluster.File) (string, error) {
 	founded, s := foundedOn(d), nodeOn(d)
 	pin, err := founded.readPin()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -65,10 +67,11 @@ func decisions(d Disk, f *File) (string, error) {
 }
 
 // directories returns state directories from all stages of a node's life.
-func directories(t *testing.T, f *File) map[string]*crashDisk {
+func directories(t *testing.T, f *cluster.File) map[string]*crashDisk {
 	fresh, lost, raised := newCrashDisk(), format2Disk(t, f), format2Disk(t, f)
-	noErrors(t, KeepIdentity(fresh, "dir", testIdentity), nodeOn(fresh).Upgrade(f),
-		nodeOn(raised).replaceFile(keyRounds, writes(nodeOn(raised).encode(keyRounds, 500))))
+	noErrors(t, statefile.KeepIdentity(fresh, "dir", testIdentity), nodeOn(fresh).Upgrade(f),
+		nodeOn(raised).replaceFile(keyRounds,
+			statefile.Writes(nodeOn(raised).encode(keyRounds, 500))))
 	delete(lost.cached, testBase+"state-1")
 	delete(lost.cached, testBase+"state-2")
 	return map[string]*crashDisk{"format 1": format1Disk(t, f), "format 2": format2Disk(t, f),
@@ -77,7 +80,7 @@ func directories(t *testing.T, f *File) map[string]*crashDisk {
 
 // A start whose reads fail concludes the same as any other, or ends with the cause.
 func TestFailedReadsDecideNothing(t *testing.T) {
-	f := recordFile(StorageWAL)
+	f := recordFile(cluster.StorageWAL)
 	for name, start := range directories(t, f) {
 		counter := &flakyDisk{crashDisk: start.after(keepsAll)}
 		want, err := decisions(counter, f)
@@ -103,22 +106,22 @@ func TestFailedReadsDecideNothing(t *testing.T) {
 
 // Nodes of several users may share a directory.
 func TestUnreadableRecordOfAnotherNode(t *testing.T) {
-	f, d := recordFile(StorageWAL), newCrashDisk()
+	f, d := recordFile(cluster.StorageWAL), newCrashDisk()
 	f.Charter = nil
 	other := NewState(d, "dir", 7, 1, 4)
-	noErrors(t, other.replaceFile("state-1", writes(nil)))
+	noErrors(t, other.replaceFile("state-1", statefile.Writes(nil)))
 	s := nodeOn(unreadableDisk{d, other.path("state-1")})
 	if _, err := s.Objection(f, f.Nodes[0]); !errors.Is(err, unix.EACCES) {
 		t.Errorf("the record may have the identity, and the error is %v", err)
 	}
-	noErrors(t, KeepIdentity(d, "dir", testIdentity), s.Upgrade(f))
+	noErrors(t, statefile.KeepIdentity(d, "dir", testIdentity), s.Upgrade(f))
 	if objection, err := s.Objection(f, f.Nodes[0]); objection != "" || err != nil {
 		t.Errorf("%q, %v", objection, err)
 	}
 }
 
 func TestRepairRemovesTemporaries(t *testing.T) {
-	f := recordFile(StorageWAL)
+	f := recordFile(cluster.StorageWAL)
 	d := format2Disk(t, f)
 	want := listing(d)
 	d.cached[testBase+"checkpoint.new"] = &inode{}
@@ -149,7 +152,7 @@ func TestAbandonedTemporaries(t *testing.T) {
 
 func TestRecordOnADiskWithoutAFreeBlock(t *testing.T) {
 	tier.System(t)
-	dir, f := t.TempDir(), recordFile(StorageWAL)
+	dir, f := t.TempDir(), recordFile(cluster.StorageWAL)
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=1m"); err != nil {
 		t.Skipf("needs to mount a tmpfs: %v", err)
 	}

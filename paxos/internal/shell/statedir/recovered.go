@@ -1,9 +1,12 @@
-package cluster
+package statedir
 
 import (
 	"bytes"
 	"fmt"
 	"strings"
+
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statefile"
 )
 
 // recoveredEnding is the extension of a copy of the cluster file. A node has it if a disaster
@@ -12,8 +15,8 @@ import (
 const recoveredEnding = "recovered"
 
 // KeepRecovered writes that copy, if f is one group of such a cluster. It skips an unchanged one.
-func (s *State) KeepRecovered(f *File) error {
-	if f.First == 0 || f.bootstraps {
+func (s *State) KeepRecovered(f *cluster.File) error {
+	if f.First == 0 || f.Bootstraps() {
 		return nil
 	}
 	text := f.Encode()
@@ -21,7 +24,7 @@ func (s *State) KeepRecovered(f *File) error {
 	if err == nil && bytes.Equal(old, text) {
 		return nil
 	}
-	return s.replaceFile(recoveredEnding, writes(text))
+	return s.replaceFile(recoveredEnding, statefile.Writes(text))
 }
 
 // endsEnding is the extension of an empty file of a recovered cluster that has no pin. It names the
@@ -34,7 +37,7 @@ func (s *State) MarkEnded(old uint64) error {
 }
 
 // CheckNotEnded returns an error if a disaster recovery in the directory has ended f's cluster.
-func (s *State) CheckNotEnded(f *File) error {
+func (s *State) CheckNotEnded(f *cluster.File) error {
 	names, _ := s.list() // the roles report a directory that cannot be read
 	suffix := "." + fmt.Sprintf(endsEnding, f.Cluster)
 	for _, name := range names {
@@ -55,7 +58,7 @@ func (s *State) CheckNotEnded(f *File) error {
 type RecoveredCopy struct {
 	Cluster uint64
 	Path    string
-	File    *File // nil after an error
+	File    *cluster.File // nil after an error
 	Err     error
 }
 
@@ -74,7 +77,7 @@ func (s *State) Recovered(group uint16) (copies []RecoveredCopy, err error) {
 		var text []byte
 		text, c.Err = owner.readFile(recoveredEnding)
 		if c.Err == nil {
-			c.File, c.Err = parseTOML(c.Path, text)
+			c.File, c.Err = cluster.ParseTOML(c.Path, text)
 		}
 		copies = append(copies, c)
 	}

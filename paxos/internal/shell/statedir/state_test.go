@@ -1,4 +1,4 @@
-package cluster
+package statedir
 
 import (
 	"bufio"
@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
+	"wirepaxos/paxos/cluster"
 )
 
 func open(t *testing.T, dir string, cluster uint64, group, node uint16) *State {
@@ -302,7 +303,7 @@ func TestCountStartTicks(t *testing.T) {
 // A learner that starts again with the same settings writes nothing: its disk may be full.
 func TestMarkSessionsOnce(t *testing.T) {
 	s := open(t, t.TempDir(), 7, 1, 3)
-	f := &File{Sessions: 16, Window: 64}
+	f := &cluster.File{Sessions: 16, Window: 64}
 	mark := func() os.FileInfo {
 		if err := s.MarkSessions(f); err != nil {
 			t.Fatal(err)

@@ -1,4 +1,4 @@
-package cluster
+package statedir
 
 import (
 	"errors"
@@ -11,6 +11,7 @@ import (
 
 	"wirepaxos/internal/disktest"
 	"wirepaxos/internal/tier"
+	"wirepaxos/paxos/internal/shell/statefile"
 )
 
 func openToProbe(t *testing.T, dir string) *State {
@@ -28,7 +29,7 @@ func TestProbeNeedsNoSpace(t *testing.T) {
 	dir := disktest.Btrfs(t)
 	s := openToProbe(t, dir)
 	disktest.Fill(t, filepath.Join(dir, "ballast"))
-	block := writes(make([]byte, 1<<16))
+	block := statefile.Writes(make([]byte, 1<<16))
 	if err := s.Replace("block", block); !errors.Is(err, unix.ENOSPC) {
 		t.Fatalf("the disk is not full: %v", err)
 	}

@@ -1,4 +1,4 @@
-package cluster
+package statedir
 
 // CountStart advances the restart counter of a process's nodes. The result is higher than at every
 // earlier start of any of them, not below atLeast, and on disk before it returns.

@@ -1,9 +1,8 @@
-package cluster
+package statedir
 
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -13,12 +12,11 @@ import (
 	"sync"
 
 	"github.com/cespare/xxhash/v2"
-	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/atomicfile"
-	"wirepaxos/internal/eintr"
 	"wirepaxos/internal/forksafe"
 	"wirepaxos/internal/sys"
+	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/statefile"
 )
 
 // MaxRound is above every round that ReserveRounds returns: a ballot has 48 bits for the round.
@@ -42,7 +40,7 @@ const MaxRound = 1 << 48
 //
 // Until Upgrade a node has a file for each value of the record instead (format1.go).
 type State struct {
-	disk   Disk
+	disk   statefile.Disk
 	dir    string
 	base   string // file name without extension
 	id     string // cluster, group and node, as the files of format 1 spell them
@@ -67,45 +65,18 @@ func OpenState(dir string, cluster uint64, group, node uint16) (*State, error) {
 	if cluster == 0 || group == 0 || node == 0 {
 		return nil, fmt.Errorf("state directory %s: cluster, group and node must not be 0", dir)
 	}
-	if err := makeDir(dir); err != nil {
+	if err := statefile.MakeDir(dir); err != nil {
 		return nil, err
 	}
-	s := NewState(hostDisk{}, dir, cluster, group, node)
+	s := NewState(statefile.HostDisk{}, dir, cluster, group, node)
 	if err := s.claim(); err != nil {
 		return nil, fmt.Errorf("state directory %s: node %d: %w", dir, node, err)
 	}
 	return s, nil
 }
 
-// makeDir makes a state directory if it is missing. That gives no acceptor a right to vote
-// (identity.go): if the disk is not mounted, the directory has no identity.
-func makeDir(dir string) error {
-	if dir == "" {
-		return errors.New("state directory is missing: name one on a disk that survives a reboot")
-	}
-	_, err := os.Stat(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, unix.ENOTDIR) {
-		return fmt.Errorf("state directory %s: %w", dir, withRemedy(dir, err)) // it may exist
-	}
-	err = os.MkdirAll(dir, 0o700)
-	if err == nil {
-		err = syncNewDir(hostDisk{}, dir)
-	}
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, fs.ErrExist): // although Stat has found nothing
-		return fmt.Errorf("state directory %s: a symbolic link in its path leads nowhere: mount "+
-			"the disk that it points to, or correct the link", dir)
-	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT), sys.IsBadBlock(err):
-		return fmt.Errorf("state directory %s: %w", dir, withRemedy(dir, err))
-	}
-	return fmt.Errorf("state directory %s: %w: name one that this user can write with --state-dir",
-		dir, reason(err))
-}
-
 // NewState is OpenState without the lock, for a disk that nobody else uses.
-func NewState(d Disk, dir string, cluster uint64, group, node uint16) *State {
+func NewState(d statefile.Disk, dir string, cluster uint64, group, node uint16) *State {
 	return &State{
 		disk: d,
 		dir:  dir,
@@ -140,32 +111,14 @@ func (s *State) Discard() {
 func (s *State) Dir() string { return s.dir }
 
 // Disk returns the file system that has the directory.
-func (s *State) Disk() Disk { return s.disk }
+func (s *State) Disk() statefile.Disk { return s.disk }
 
 // Base returns the common prefix of the node's file names. A dot and an extension follow.
 func (s *State) Base() string { return s.base }
 
 // Volatile reports whether the directory is in memory. After a reboot a proposer would use its
 // rounds again.
-func (s *State) Volatile() bool { return Volatile(s.dir) }
-
-// Volatile reports whether a directory is in memory (tmpfs, ramfs).
-func Volatile(dir string) bool {
-	var st unix.Statfs_t
-	if err := eintr.Statfs(dir, &st); err != nil {
-		return false
-	}
-	return st.Type == unix.TMPFS_MAGIC || st.Type == unix.RAMFS_MAGIC
-}
-
-// In describes the storage of an acceptor with a state directory: "memory", "wal", or "wal on
-// tmpfs", which is not durable.
-func (s Storage) In(dir string) string {
-	if s == StorageWAL && Volatile(dir) {
-		return string(s) + " on tmpfs"
-	}
-	return string(s)
-}
+func (s *State) Volatile() bool { return sys.Volatile(s.dir) }
 
 // ReserveRounds reserves n rounds for this proposer, [first, limit), none below atLeast or 1. They
 // are on disk before it returns, and no later call returns any of them, not even after a crash. A
@@ -205,12 +158,12 @@ func (s *State) Marked() (bool, error) {
 // SameSessions reports whether f has the settings under which the learner's state was built, as
 // recorded by the last MarkSessions or MarkBeginning. If the record is lost it trusts f, so that
 // disaster recovery can read what is left.
-func (s *State) SameSessions(f *File) (bool, error) {
+func (s *State) SameSessions(f *cluster.File) (bool, error) {
 	if s.Lost() {
 		return true, nil
 	}
 	value, err := s.madeBy()
-	return value == f.history(f.AcceptorsDigest()) || value == f.history(0), err
+	return value == settingsHash(f, f.AcceptorsDigest()) || value == settingsHash(f, 0), err
 }
 
 // madeBy returns the recorded hash of the learner's settings, or 0.
@@ -229,15 +182,17 @@ func (s *State) mark(history uint64) error {
 }
 
 // MarkSessions durably records the settings under which a learner delivers.
-func (s *State) MarkSessions(f *File) error { return s.mark(f.history(f.AcceptorsDigest())) }
+func (s *State) MarkSessions(f *cluster.File) error {
+	return s.mark(settingsHash(f, f.AcceptorsDigest()))
+}
 
 // MarkBeginning is MarkSessions for a learner whose whole state comes from disaster recovery. The
 // initial membership of the new cluster may still change.
-func (s *State) MarkBeginning(f *File) error { return s.mark(f.history(0)) }
+func (s *State) MarkBeginning(f *cluster.File) error { return s.mark(settingsHash(f, 0)) }
 
-// history hashes the settings that affect how learners apply the log: the session settings, the
-// initial membership and the distance. It is never 0.
-func (f *File) history(acceptors uint64) uint64 {
+// settingsHash hashes the settings that affect how learners apply the log: the session settings,
+// the initial membership and the distance. It is never 0.
+func settingsHash(f *cluster.File, acceptors uint64) uint64 {
 	b := binary.LittleEndian.AppendUint64(nil, uint64(f.Sessions))
 	b = binary.LittleEndian.AppendUint64(b, uint64(f.SessionIdle))
 	return xxhash.Sum64(binary.LittleEndian.AppendUint64(b, acceptors)) | 1
@@ -291,53 +246,10 @@ func (s *State) Replace(ending string, write func(io.Writer) error) error {
 	return s.store(ending, text.String(), text.Bytes())
 }
 
-// writes returns a function that writes data.
-func writes(data []byte) func(io.Writer) error {
-	return func(w io.Writer) error {
-		_, err := w.Write(data)
-		return err
-	}
-}
-
 // replaceFile is Replace for a real file. It puts none into a directory that was replaced.
-//
-// After a failed fsync the kernel may have dropped data, and a second fsync would not report it. So
-// each attempt rewrites the whole file.
 func (s *State) replaceFile(ending string, write func(io.Writer) error) error {
 	if err := s.CheckLock(); err != nil {
 		return err
 	}
-	path := s.path(ending)
-	temporary := path + atomicfile.Suffix // the lock keeps others away
-	step, err := s.write(temporary, write)
-	if err == nil {
-		step, err = "rename", s.disk.Rename(temporary, path)
-	}
-	if err != nil {
-		_ = s.disk.Remove(temporary)
-	} else {
-		step, err = "fsync", s.disk.SyncDir(s.dir)
-	}
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("state directory %s: %s of %s.%s: %w", s.dir, step, s.base, ending,
-		withRemedy(temporary, err))
-}
-
-// write writes and syncs a file. It returns the name of the step that failed.
-func (s *State) write(path string, write func(io.Writer) error) (step string, err error) {
-	file, err := s.disk.Create(path)
-	if err != nil {
-		return "create", err
-	}
-	if err := write(file); err != nil {
-		file.Close()
-		return "write", err
-	}
-	if err := file.Sync(); err != nil {
-		file.Close()
-		return "fsync", err
-	}
-	return "close", file.Close()
+	return statefile.Replace(s.disk, s.dir, s.base+"."+ending, write)
 }

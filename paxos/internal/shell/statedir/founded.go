@@ -1,4 +1,4 @@
-package cluster
+package statedir
 
 import (
 	"bytes"
@@ -10,7 +10,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/bootstrap"
+	"wirepaxos/paxos/internal/shell/statefile"
 )
 
 // The pin is the bootstrap state of a directory's node. It is written to founded.pin, since the
@@ -27,11 +29,11 @@ const unpinnedEnding = "unpinned"
 // OpenFounded locks the files in which node.Found keeps its bootstrap state, and creates dir if it
 // is missing. Their names begin with "founded.", so a directory has them for one node only.
 func OpenFounded(dir string) (s *State, err error) {
-	err = makeDir(dir)
+	err = statefile.MakeDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	s = &State{disk: hostDisk{}, dir: dir, base: foundedBase}
+	s = &State{disk: statefile.HostDisk{}, dir: dir, base: foundedBase}
 	err = s.claim()
 	if errors.As(err, new(unix.Errno)) {
 		return nil, fmt.Errorf("state directory %s: %w", dir, err)
@@ -46,8 +48,10 @@ func OpenFounded(dir string) (s *State, err error) {
 // the node that runs there.
 func (s *State) Founded() *State { return s.sibling(foundedBase) }
 
-// KeepIdentity calls the function KeepIdentity for this directory.
-func (s *State) KeepIdentity(identity uint64) error { return KeepIdentity(s.disk, s.dir, identity) }
+// KeepIdentity calls statefile.KeepIdentity for this directory.
+func (s *State) KeepIdentity(identity uint64) error {
+	return statefile.KeepIdentity(s.disk, s.dir, identity)
+}
 
 // readPin returns the pin as founded.pin has it. The error is fs.ErrNotExist if there is none.
 func (s *State) readPin() ([]byte, error) {
@@ -82,7 +86,7 @@ func (s *State) allRecords() (map[string]*record, error) {
 }
 
 func (s *State) writePin(pin []byte) error {
-	if err := s.replaceFile(keyPin, writes(pin)); err != nil {
+	if err := s.replaceFile(keyPin, statefile.Writes(pin)); err != nil {
 		return err
 	}
 	if status, _ := parsePin(pin); status.Phase < bootstrap.Pinned {
@@ -106,8 +110,8 @@ func (s *State) unpinOthers(pin []byte) error {
 
 // takesPin reports whether the record is to hold f.Charter. It is not while founded.pin has
 // another pin.
-func (s *State) takesPin(f *File) (bool, error) {
-	if f.Charter == nil || f.laterGroup {
+func (s *State) takesPin(f *cluster.File) (bool, error) {
+	if f.Charter == nil || f.IsLaterGroup() {
 		return false, nil
 	}
 	pin, err := s.sibling(foundedBase).readPin()
@@ -119,17 +123,17 @@ func (s *State) takesPin(f *File) (bool, error) {
 
 // KeepPin replaces the pin in the state record by f.Charter, after Upgrade. It does nothing for a
 // group other than the first.
-func (s *State) KeepPin(f *File) error {
+func (s *State) KeepPin(f *cluster.File) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.intact(); err != nil || s.record == nil || f.laterGroup {
+	if err := s.intact(); err != nil || s.record == nil || f.IsLaterGroup() {
 		return err
 	}
 	return s.saveValue(keyPin, string(f.Charter))
 }
 
 // releasePinFile removes founded.pin once the record holds it.
-func (s *State) releasePinFile(f *File) error {
+func (s *State) releasePinFile(f *cluster.File) error {
 	err := cmp.Or(s.unpinOthers(f.Charter), s.remove(s.path(unpinnedEnding)))
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package cluster
+package statedir
 
 import (
 	"bytes"
@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/paxos/internal/shell/remedy"
+	"wirepaxos/paxos/internal/shell/statefile"
 )
 
 // inode is a file of crashDisk: what was written, and what was synced.
@@ -69,7 +70,7 @@ func (d *crashDisk) List(string) (names []string, err error) {
 	return names, nil
 }
 
-func (d *crashDisk) Create(path string) (DiskFile, error) {
+func (d *crashDisk) Create(path string) (statefile.DiskFile, error) {
 	if err := d.step("create", path); err != nil {
 		return nil, err
 	}

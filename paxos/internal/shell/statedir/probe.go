@@ -1,4 +1,4 @@
-package cluster
+package statedir
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/eintr"
+	"wirepaxos/paxos/internal/shell/statefile"
 )
 
 // Probe tests whether the directory's disk still takes writes, and blocks while it hangs. It sets
@@ -29,7 +30,7 @@ func (s *State) Probe() error {
 		err = s.lock.Sync()
 	}
 	if err != nil {
-		return fmt.Errorf("state directory %s: %w", s.dir, withRemedy(s.lockPath, err))
+		return fmt.Errorf("state directory %s: %w", s.dir, statefile.WithRemedy(s.lockPath, err))
 	}
 	return nil
 }

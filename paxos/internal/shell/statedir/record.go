@@ -1,4 +1,4 @@
-package cluster
+package statedir
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/crc32c"
+	"wirepaxos/paxos/internal/shell/statefile"
 )
 
 // The state record holds all the small state of a node, in two copies. ../wal/FORMAT.md, "The state
@@ -27,8 +28,9 @@ const (
 	keyStarts   = "starts"   // how often a node with a key has started
 	keyTicks    = "ticks"    // the same number with a fraction (starts.go)
 	keyVerify   = "verify"   // the result of a replica's last consistency check
-	keyIdentity = "identity" // rights to vote, in any cluster (identity.go)
-	keyPin      = "pin"      // the bootstrap state of node.Found (founded.go)
+
+	keyIdentity = statefile.IdentityEnding // rights to vote, in any cluster (identity.go)
+	keyPin      = "pin"                    // the bootstrap state of node.Found (founded.go)
 )
 
 // copyEndings are the extensions of the copies, in the order in which they are written.
@@ -52,20 +54,20 @@ type record struct {
 
 // readRecord reads the record of the node whose files begin with base. It returns nil if the node
 // has format 1. A copy that cannot be read may be intact, so it never makes the record lost.
-func readRecord(d Disk, dir, base string) (*record, error) {
+func readRecord(d statefile.Disk, dir, base string) (*record, error) {
 	s, r := &State{disk: d, dir: dir, base: base}, &record{}
 	var sequences [2]uint64
 	var failed error
 	missing := 0
 	for i, ending := range copyEndings {
-		data, err := read(d, s.path(ending))
+		data, err := statefile.Read(d, s.path(ending))
 		sequence, values, later := decodeRecord(base, data)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			r.faults[i] = "is missing"
 			missing++
 		case err != nil:
-			r.faults[i] = fmt.Sprintf("cannot be read (%v)", reason(err))
+			r.faults[i] = fmt.Sprintf("cannot be read (%v)", statefile.Reason(err))
 			failed = s.unreadable(ending, err)
 		case later:
 			return nil, fmt.Errorf("%s is of a later release: install that one", s.path(ending))
@@ -95,12 +97,12 @@ func readRecord(d Disk, dir, base string) (*record, error) {
 }
 
 func (s *State) unreadable(ending string, err error) error {
-	return unreadable(s.path(ending), "this node must not run", err)
+	return statefile.Unreadable(s.path(ending), "this node must not run", err)
 }
 
 // readFile reads a small file of this node. The error is fs.ErrNotExist if there is none.
 func (s *State) readFile(ending string) ([]byte, error) {
-	data, err := read(s.disk, s.path(ending))
+	data, err := statefile.Read(s.disk, s.path(ending))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, s.unreadable(ending, err)
 	}
@@ -109,7 +111,7 @@ func (s *State) readFile(ending string) ([]byte, error) {
 
 // records reads the records of all nodes in a directory, by State.Base. If some cannot be read, it
 // returns the others and an error.
-func records(d Disk, dir string) (map[string]*record, error) {
+func records(d statefile.Disk, dir string) (map[string]*record, error) {
 	names, err := (&State{disk: d, dir: dir}).list()
 	all := map[string]*record{}
 	for _, name := range names {
@@ -192,10 +194,10 @@ func (s *State) save(values map[string]string) error {
 	data := encodeRecord(s.base, r.sequence, values)
 	r.faults = [2]string{"is not written", "is not written"}
 	for _, ending := range copyEndings {
-		err := s.replaceFile(ending, writes(data))
+		err := s.replaceFile(ending, statefile.Writes(data))
 		// A copy needs one free block, and then frees one. The pid in the lock file gives way.
 		if errors.Is(err, unix.ENOSPC) && s.lock.Truncate(0) == nil && s.lock.Sync() == nil {
-			err = s.replaceFile(ending, writes(data))
+			err = s.replaceFile(ending, statefile.Writes(data))
 		}
 		if err != nil {
 			return err
@@ -239,7 +241,7 @@ func (s *State) store(key, value string, file []byte) error {
 		return err
 	}
 	if s.record == nil {
-		return s.replaceFile(key, writes(file))
+		return s.replaceFile(key, statefile.Writes(file))
 	}
 	return s.saveValue(key, value)
 }
