@@ -14,8 +14,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// A stored log is an archive in a test's testdata. It has a cluster file, the state directories of
-// the replicas, and the result that the program reported which wrote them.
+// A stored log is an archive in a test's testdata. It has the state directories of the replicas,
+// their cluster file if they had one, and the result that the program reported which wrote them.
 const (
 	ClusterFile = "cluster.toml"
 	ResultFile  = "result.txt"
@@ -23,11 +23,11 @@ const (
 
 var record = flag.Bool("record", false, "write the stored logs of the selected tests anew")
 
-// StoredLog unpacks the stored log of a feature level, and returns its folder and its result. With
-// the flag -record it first calls write, which fills an empty folder and returns the result.
-func StoredLog(t *testing.T, level uint32, write func(dir string) string) (dir, result string) {
+// StoredLog unpacks the stored log with a name, and returns its folder and its result. With the
+// flag -record it first calls write, which fills an empty folder and returns the result.
+func StoredLog(t *testing.T, name string, write func(dir string) string) (dir, result string) {
 	t.Helper()
-	path := fmt.Sprintf("testdata/level-%d.tar.zst", level)
+	path := "testdata/" + name + ".tar.zst"
 	if *record {
 		dir = t.TempDir()
 		must(t, os.WriteFile(filepath.Join(dir, ResultFile), []byte(write(dir)), 0o600))
@@ -38,8 +38,7 @@ func StoredLog(t *testing.T, level uint32, write func(dir string) string) (dir, 
 	}
 	archive, err := os.ReadFile(path)
 	if err != nil {
-		t.Fatalf("level %d has no stored log: %v. Write it with -run '%s$' -record", level, err,
-			t.Name())
+		t.Fatalf("there is no stored log: %v. Write it with -run '%s$' -record", err, t.Name())
 	}
 	dir = t.TempDir()
 	unpack(t, archive, dir)

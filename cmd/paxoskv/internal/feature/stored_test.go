@@ -27,9 +27,10 @@ func init() { tier.ManyReplicas() }
 // "QUESTION => ANSWER" for each case of cases_test.go.
 func TestStoredLogs(t *testing.T) {
 	for level := range uint32(feature.Highest + 1) {
-		t.Run(fmt.Sprint("level-", level), func(t *testing.T) {
+		name := fmt.Sprint("level-", level)
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			dir, result := releasetest.StoredLog(t, level, func(dir string) string {
+			dir, result := releasetest.StoredLog(t, name, func(dir string) string {
 				return record(t, level, dir)
 			})
 			m := replay(t, dir)

@@ -1,7 +1,7 @@
 // Package storedtest has the service whose state directories are stored for each library level.
 //
-// The tests copy this package and its program, testdata/write, into a release. A file levelN.go
-// needs the API of library level N, and is left out for a release below that level.
+// The tests copy this package and its programs in testdata into a release. A file levelN.go needs
+// the API of library level N, and is left out for a release below that level.
 package storedtest
 
 import (

@@ -18,13 +18,11 @@ import (
 var writers = map[uint32]string{0: "0.3.0", 1: "0.4.0", 2: "0.4.0", 3: "0.4.0", 4: "0.4.0",
 	5: "0.5.0", 6: "0.7.0", 7: "0.8.0", 8: "0.10.0"}
 
-const (
-	thisPackage = "paxos/replica/internal/storedtest"
-	program     = thisPackage + "/testdata/write"
-)
+const thisPackage = "paxos/replica/internal/storedtest"
 
-// buildWriter returns the program testdata/write, whose clusters rise to a level.
-func buildWriter(t *testing.T, level uint32) string {
+// buildWriter returns a program in testdata, whose clusters rise to a level.
+func buildWriter(t *testing.T, level uint32, name string) string {
+	program := thisPackage + "/testdata/" + name
 	version, isReleased := writers[level]
 	if !isReleased {
 		return systemtest.Program(t, program)
@@ -69,7 +67,7 @@ func record(t *testing.T, level uint32, dir string) (report string) {
 	releasetest.NewCluster(t, dir, 1, port, fmt.Sprintf(settings, sessions, port+1, port+2))
 	key := filepath.Join(t.TempDir(), "key")
 	must(t, os.WriteFile(key, []byte("send cluster:"+strings.Repeat("5a", 32)+"\n"), 0o600))
-	writer := buildWriter(t, level)
+	writer := buildWriter(t, level, "write")
 	for _, run := range []string{"0 " + steps, "1", "1 " + steps + " " + last} {
 		args := []string{filepath.Join(dir, releasetest.ClusterFile), key,
 			releasetest.StateDir(dir, 1)}
