@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/internal/sys"
-	"wirepaxos/paxos/control"
 )
 
 // FloorSystem is the Config.System of the floor, the no-protocol baseline (floor_wire.go).
@@ -21,10 +21,10 @@ const maxFloorLoss = 0.01
 
 // FloorClient is the closed-loop client of the no-protocol baseline. It implements dataplane.Task.
 type FloorClient struct {
-	Clock  func() int64           // as in Echo
-	Survey func() *control.Survey // as in FloorReplica
+	Clock  func() int64              // as in Echo
+	Survey func() *loopsurvey.Survey // as in FloorReplica
 
-	before, after *control.Survey
+	before, after *loopsurvey.Survey
 
 	cfg      LoadConfig
 	port     floorPort
@@ -48,7 +48,7 @@ type FloorClient struct {
 type floorProgress struct {
 	answer                 uint32 // frame kind of the replica's last answer
 	acked, received, cpuNs int64
-	before, after          *control.Survey
+	before, after          *loopsurvey.Survey
 }
 
 // NewFloorClient makes the client of two replicas or more, the leader first. cfg is a valid closed
@@ -130,14 +130,14 @@ func (c *FloorClient) receive() int {
 }
 
 // parseSurvey returns the survey in an answer, or nil.
-func parseSurvey(frame []byte, h floorHeader) (s *control.Survey) {
+func parseSurvey(frame []byte, h floorHeader) (s *loopsurvey.Survey) {
 	if json.Unmarshal(frame[floorHeaderLen:][:h.length], &s) != nil {
 		return nil
 	}
 	return s
 }
 
-func (c *FloorClient) survey() *control.Survey {
+func (c *FloorClient) survey() *loopsurvey.Survey {
 	if c.Survey == nil {
 		return nil
 	}

@@ -5,15 +5,15 @@ import (
 	"math"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/internal/sys"
-	"wirepaxos/paxos/control"
 )
 
 // FloorReplica is a replica of the no-protocol baseline. It serves the client that queried it last.
 // It implements dataplane.Task.
 type FloorReplica struct {
 	// Survey, if not nil, describes this process. The loop calls it before and after a run.
-	Survey func() *control.Survey
+	Survey func() *loopsurvey.Survey
 
 	surveyed floorHeader // the query that survey answers; a retry gets the same
 	survey   []byte

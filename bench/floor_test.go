@@ -9,7 +9,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/dataplane/simwire"
-	"wirepaxos/paxos/control"
+	"wirepaxos/internal/paxos/loopsurvey"
 )
 
 const floorHopNs = 100_000
@@ -162,9 +162,9 @@ func TestFloorTimesArrivals(t *testing.T) {
 // Replicas describe themselves around each run, and do not end between the steps of a sweep.
 func TestFloorSweep(t *testing.T) {
 	r, asked := newFloorRig(t, 64, 1), uint64(0)
-	r.replicas[1].Survey = func() *control.Survey {
+	r.replicas[1].Survey = func() *loopsurvey.Survey {
 		asked++
-		return &control.Survey{Activity: control.Activity{Drops: asked}}
+		return &loopsurvey.Survey{Activity: loopsurvey.Activity{Drops: asked}}
 	}
 	for range 3 {
 		r.load(64, 1)

@@ -15,7 +15,7 @@ import (
 //  4. Each follower acknowledges to the client. A value is done when all of them have.
 //  5. A last query collects the bytes received and the CPU time.
 //
-// The answers to both queries have the replica's control.Survey, as JSON.
+// The answers to both queries have the replica's loopsurvey.Survey, as JSON.
 //
 // Nobody writes, reads or stores a value. Lost bytes are counted, and not sent again.
 //

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"wirepaxos/paxos/control"
+	"wirepaxos/internal/paxos/loopsurvey"
 )
 
 // The labels of a result are what the measured nodes report, since the client's own cluster file
@@ -16,7 +16,7 @@ import (
 // which they differ lists all values. One that no node reports, as before release 0.8, stays.
 func (r *Report) TakeNodes(nodes []Node) {
 	r.Nodes = nodes
-	var servers, all []*control.Setup
+	var servers, all []*loopsurvey.Setup
 	for i := range nodes {
 		n := &nodes[i]
 		if n.Setup == nil {
@@ -32,23 +32,23 @@ func (r *Report) TakeNodes(nodes []Node) {
 	if len(servers) == 0 { // all roles share the client's loop
 		servers = all
 	}
-	r.Idle = valuesOf(all, r.Idle, func(s *control.Setup) string { return s.Idle })
-	r.Driver = valuesOf(all, "", func(s *control.Setup) string { return s.Driver })
-	r.BusyPoll = valuesOf(all, "", func(s *control.Setup) string { return s.BusyPoll })
-	r.Storage = valuesOf(all, r.Storage, func(s *control.Setup) string { return s.Storage })
-	r.Batch = valuesOf(servers, r.Batch, func(s *control.Setup) string { return s.Batch })
-	r.Key = valuesOf(all, "", func(s *control.Setup) string { return s.Key })
+	r.Idle = valuesOf(all, r.Idle, func(s *loopsurvey.Setup) string { return s.Idle })
+	r.Driver = valuesOf(all, "", func(s *loopsurvey.Setup) string { return s.Driver })
+	r.BusyPoll = valuesOf(all, "", func(s *loopsurvey.Setup) string { return s.BusyPoll })
+	r.Storage = valuesOf(all, r.Storage, func(s *loopsurvey.Setup) string { return s.Storage })
+	r.Batch = valuesOf(servers, r.Batch, func(s *loopsurvey.Setup) string { return s.Batch })
+	r.Key = valuesOf(all, "", func(s *loopsurvey.Setup) string { return s.Key })
 	r.takeProtocol(servers)
 }
 
 // takeProtocol takes the labels whose zero value is a setting too.
-func (r *Report) takeProtocol(servers []*control.Setup) {
+func (r *Report) takeProtocol(servers []*loopsurvey.Setup) {
 	servers = slices.DeleteFunc(slices.Clone(servers),
-		func(s *control.Setup) bool { return s.Batch == "" })
+		func(s *loopsurvey.Setup) bool { return s.Batch == "" })
 	if len(servers) == 0 {
 		return
 	}
-	r.Multicast = valuesOf(servers, "", func(s *control.Setup) string { return s.Multicast })
+	r.Multicast = valuesOf(servers, "", func(s *loopsurvey.Setup) string { return s.Multicast })
 	r.HeartbeatMs = float64(servers[0].HeartbeatNs) / 1e6
 	r.LeaderTimeoutMs = float64(servers[0].LeaderTimeoutNs) / 1e6
 	for _, s := range servers {
@@ -57,7 +57,8 @@ func (r *Report) takeProtocol(servers []*control.Setup) {
 }
 
 // valuesOf lists the distinct values of a label, or returns otherwise if no node has one.
-func valuesOf(setups []*control.Setup, otherwise string, of func(*control.Setup) string) string {
+func valuesOf(setups []*loopsurvey.Setup, otherwise string,
+	of func(*loopsurvey.Setup) string) string {
 	var values []string
 	for _, s := range setups {
 		values = addNew(values, of(s))
@@ -70,8 +71,8 @@ func valuesOf(setups []*control.Setup, otherwise string, of func(*control.Setup)
 // where it is unknown or does not apply.
 type label struct {
 	name   string
-	ofNode func(*control.Setup) string // nil: nodes need not agree
-	ofFile func(*Config) string        // nil: files need not agree
+	ofNode func(*loopsurvey.Setup) string // nil: nodes need not agree
+	ofFile func(*Config) string           // nil: files need not agree
 }
 
 const rolesLabel = "acceptors/proposers/learners"
@@ -79,17 +80,17 @@ const rolesLabel = "acceptors/proposers/learners"
 var labels = []label{
 	{"value size", nil, func(c *Config) string { return fmt.Sprint(c.ValueSize, " bytes") }},
 	{rolesLabel, nil, (*Config).nodesText},
-	{"storage", func(s *control.Setup) string { return s.Storage },
+	{"storage", func(s *loopsurvey.Setup) string { return s.Storage },
 		func(c *Config) string { return c.Storage }},
-	{"batch", func(s *control.Setup) string { return s.Batch },
+	{"batch", func(s *loopsurvey.Setup) string { return s.Batch },
 		func(c *Config) string { return c.Batch }},
-	{"key", func(s *control.Setup) string { return s.Key },
+	{"key", func(s *loopsurvey.Setup) string { return s.Key },
 		func(c *Config) string { return c.Key }},
-	{"multicast", func(s *control.Setup) string { return orOff(s.Multicast, s.Batch) },
+	{"multicast", func(s *loopsurvey.Setup) string { return orOff(s.Multicast, s.Batch) },
 		func(c *Config) string { return orOff(c.Multicast, c.Batch) }},
 	{"idle", nil, func(c *Config) string { return c.Idle }},
 	{"driver", nil, func(c *Config) string { return c.Driver }},
-	{"release", func(s *control.Setup) string { return s.Version }, nil},
+	{"release", func(s *loopsurvey.Setup) string { return s.Version }, nil},
 }
 
 // orOff returns "off" for an empty setting of the protocol. Without batch there is no protocol.
@@ -119,7 +120,7 @@ func (c *Config) settingsText() string {
 }
 
 func keyText(key string) string {
-	if key == control.KeyNone {
+	if key == loopsurvey.KeyNone {
 		return "no key"
 	}
 	return key

@@ -6,17 +6,17 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/paxos/control"
+	"wirepaxos/internal/paxos/loopsurvey"
 )
 
 func TestLabelsComeFromTheNodes(t *testing.T) {
-	server := control.Setup{Batch: "off", Storage: "wal", Key: control.KeyEncrypts, Idle: "spin",
+	server := loopsurvey.Setup{Batch: "off", Storage: "wal", Key: loopsurvey.KeyEncrypts, Idle: "spin",
 		Mode: "copy", Multicast: "on", Nice: 5, LeaderTimeoutNs: 3e6}
-	client := control.Setup{Batch: "instance", Key: control.KeyEncrypts, Idle: "block"}
+	client := loopsurvey.Setup{Batch: "instance", Key: loopsurvey.KeyEncrypts, Idle: "block"}
 	own := Report{Batch: "instance", Storage: "memory", Idle: "block", Mode: "zerocopy"}
 	r := own
 	r.TakeNodes([]Node{{Name: "client 4", Setup: &client}, {Name: "replica 1", Setup: &server,
-		Activity: &control.Activity{Ticks: 100, StealTicks: 20}}})
+		Activity: &loopsurvey.Activity{Ticks: 100, StealTicks: 20}}})
 	p, _ := r.Point("wirepaxos")
 	const want = "storage wal, batch off, encrypted, multicast on, idle block, spin"
 	if got := p.Config.settingsText(); got != want || !p.Config.Sealed || r.Mode != "copy" {
@@ -32,7 +32,8 @@ func TestLabelsComeFromTheNodes(t *testing.T) {
 	}
 
 	r = own
-	r.TakeNodes([]Node{{Name: "replica 1", Setup: &control.Setup{Idle: "block"}}}) // of release 0.7
+	// This one is of release 0.7.
+	r.TakeNodes([]Node{{Name: "replica 1", Setup: &loopsurvey.Setup{Idle: "block"}}})
 	if r.Batch != "instance" || r.Storage != "memory" || r.Key != "" {
 		t.Errorf("beside a node that reports no settings, the report is %+v", r)
 	}

@@ -6,17 +6,17 @@ import (
 	"slices"
 	"strings"
 
-	"wirepaxos/paxos/control"
+	"wirepaxos/internal/paxos/loopsurvey"
 )
 
 // Node describes one loop of a run, from the surveys before and after the measured time.
 type Node struct {
-	Group     uint16            `json:"group,omitempty"` // set if the run has several groups
-	Name      string            `json:"name"`            // "acceptor 2", "proposer 4 + learner 5"
-	Setup     *control.Setup    `json:"setup"`           // nil: it answered neither survey
-	Activity  *control.Activity `json:"activity"`        // between the two; nil: unknown
-	Values    uint64            `json:"values"`          // that the client got delivered meanwhile
-	Restarted bool              `json:"restarted,omitempty"`
+	Group     uint16               `json:"group,omitempty"` // set if the run has several groups
+	Name      string               `json:"name"`            // such as "proposer 4 + learner 5"
+	Setup     *loopsurvey.Setup    `json:"setup"`           // nil: it answered neither survey
+	Activity  *loopsurvey.Activity `json:"activity"`        // between the two; nil: unknown
+	Values    uint64               `json:"values"`          // delivered to the client meanwhile
+	Restarted bool                 `json:"restarted,omitempty"`
 	// Of a server: the values that the cluster delivered for other clients meanwhile, at least.
 	OtherValues uint64 `json:"other_values,omitempty"`
 	// It answered an earlier survey of the client, but not the one after this run.
@@ -26,7 +26,7 @@ type Node struct {
 }
 
 // NewNode joins two surveys. Each is nil if the node did not answer it.
-func NewNode(name string, before, after *control.Survey, values uint64) Node {
+func NewNode(name string, before, after *loopsurvey.Survey, values uint64) Node {
 	n := Node{Name: name}
 	if latest := cmp.Or(after, before); latest != nil {
 		n.Setup = &latest.Setup
@@ -43,7 +43,7 @@ func NewNode(name string, before, after *control.Survey, values uint64) Node {
 
 // Since notes what has happened to the node between two surveys, which may lie further apart than
 // those of NewNode. Each is nil if the node did not answer it.
-func (n *Node) Since(earlier, latest *control.Survey) {
+func (n *Node) Since(earlier, latest *loopsurvey.Survey) {
 	switch {
 	case earlier == nil:
 	case latest == nil:

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/control"
 )
 
 // A reader of a published result needs its hardware, and figures to compare it with.
@@ -115,6 +115,6 @@ func (c *Config) unlikePaper() (unlike []string) {
 	add(c.ValueSize != paperValueSize, fmt.Sprint("values of ", c.ValueSize, " bytes"))
 	add(c.Outstanding > c.Clients, "several values in flight for each client")
 	add(c.Storage != string(cluster.StorageMemory), "a log on disk")
-	add(!slices.Contains([]string{"", control.KeyNone}, c.Key), "a key")
+	add(!slices.Contains([]string{"", loopsurvey.KeyNone}, c.Key), "a key")
 	return unlike
 }

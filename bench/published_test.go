@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/paxos/control"
+	"wirepaxos/internal/paxos/loopsurvey"
 )
 
 // hostsSweep returns a result of `bench hosts` whose steps have these rates, as a report reads it.
@@ -21,7 +21,7 @@ func hostsSweep(t *testing.T, c Config, rates ...float64) *Scenario {
 	for i, rate := range rates {
 		c.Clients, c.Outstanding = 1<<i, 1<<i
 		sc.AddRound("AF_XDP", 1, []Point{{Config: c,
-			Nodes: []Node{{Name: "replica 1", Setup: &control.Setup{Mode: c.Mode}}},
+			Nodes: []Node{{Name: "replica 1", Setup: &loopsurvey.Setup{Mode: c.Mode}}},
 			Runs:  []Run{{ValuesPerS: rate, LatencyUs: Latency{P50: 30}}}}})
 	}
 	path := filepath.Join(t.TempDir(), "suite.json")

@@ -26,7 +26,7 @@ type Report struct {
 	Idle      string `json:"idle"`
 	Storage   string `json:"storage"` // "memory", "wal", or "wal on tmpfs", which is not durable
 	Nice      int    `json:"nice"`    // the highest of all loops
-	// These three are as in control.Setup, and missing unless the nodes were surveyed.
+	// These three are as in loopsurvey.Setup, and missing unless the nodes were surveyed.
 	Key       string `json:"key,omitempty"`
 	BusyPoll  string `json:"busy_poll,omitempty"`
 	Driver    string `json:"driver,omitempty"`

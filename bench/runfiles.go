@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"wirepaxos/paxos/control"
+	"wirepaxos/internal/paxos/loopsurvey"
 )
 
 // RunsScenario names the scenario in which ReadSuites collects the files of single runs.
@@ -147,8 +147,8 @@ func (r *Report) Point(system string) (Point, error) {
 	c.Key = r.Key
 	c.BusyPoll = r.BusyPoll
 	c.Driver = r.Driver
-	c.Encrypted = r.Key == control.KeyEncrypts
-	c.Sealed = c.Encrypted || r.Key == control.KeyAuthenticates
+	c.Encrypted = r.Key == loopsurvey.KeyEncrypts
+	c.Sealed = c.Encrypted || r.Key == loopsurvey.KeyAuthenticates
 	run, err := r.Run(1)
 	p.Runs, p.Cores, p.Sockets = []Run{run}, r.Cores, r.Sockets
 	return p, err

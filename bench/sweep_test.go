@@ -5,7 +5,7 @@ package bench
 import (
 	"testing"
 
-	"wirepaxos/paxos/control"
+	"wirepaxos/internal/paxos/loopsurvey"
 )
 
 func TestSaturation(t *testing.T) {
@@ -51,7 +51,7 @@ func TestHeldLoadMeasuresNothing(t *testing.T) {
 
 func TestClientAsTheLimit(t *testing.T) {
 	busy := func(name string, percent int64) Node {
-		return Node{Name: name, Activity: &control.Activity{Ns: 100, BusyNs: percent}}
+		return Node{Name: name, Activity: &loopsurvey.Activity{Ns: 100, BusyNs: percent}}
 	}
 	for _, c := range []struct {
 		client, server int64

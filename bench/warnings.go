@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"wirepaxos/paxos/control"
+	"wirepaxos/internal/paxos/loopsurvey"
 )
 
 // A warning names what spoiled a run: the cause, the nodes that it hit, and the fix.
@@ -45,54 +45,54 @@ var causes = []cause{
 	{"XDP ran in generic mode, outside the driver, on",
 		"run `wirepaxos doctor` there to see what keeps the program out of the driver",
 		"the findings about its host say what keeps the program out of the driver",
-		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
+		ofSetup(func(s *loopsurvey.Setup, _ []Node) (bool, string) {
 			return s.Mode == "generic", s.Note
 		})},
 	{"AF_XDP ran in copy mode on",
 		"start it with --mode zerocopy, which says what is missing",
 		"the findings about its host may say what zero-copy lacks",
-		ofSetup(func(s *control.Setup, all []Node) (bool, string) {
+		ofSetup(func(s *loopsurvey.Setup, all []Node) (bool, string) {
 			expected := s.HasZeroCopy || slices.ContainsFunc(all, isZeroCopy)
 			return s.Mode == "copy" && expected, s.Note
 		})},
 	{"Interrupts were deferred without busy polling on",
 		"run `wirepaxos nic tune NIC --defer-hard-irqs 0 --gro-flush-timeout 0` there",
 		"end what sets napi_defer_hard_irqs on its host",
-		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
+		ofSetup(func(s *loopsurvey.Setup, _ []Node) (bool, string) {
 			return s.BusyPoll != "prefer" && s.DeferralNs > 0,
 				fmt.Sprint("packets wait up to ", time.Duration(s.DeferralNs))
 		})},
 	{"Busy polling was requested but did not work on",
 		"the figures are those of interrupts, unless you remove that cause", "",
-		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
+		ofSetup(func(s *loopsurvey.Setup, _ []Node) (bool, string) {
 			return s.BusyPoll == "without effect" || s.BusyPoll == "stalled", s.Note
 		})},
 	{"Busy polling did not replace the interrupts of",
 		"run `wirepaxos nic tune NIC --busy-poll` there, and start it with --core and " +
 			"--busy-poll prefer",
 		"the findings about its host may say what the driver refused",
-		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
+		ofSetup(func(s *loopsurvey.Setup, _ []Node) (bool, string) {
 			return s.BusyPoll == "prefer" && s.DeferralNs == 0 ||
 				s.BusyPoll == "off" && s.Mode == "zerocopy", ""
 		})},
 	{"A pinned loop did not have its core to itself on", "remove that cause, and measure again", "",
-		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
+		ofSetup(func(s *loopsurvey.Setup, _ []Node) (bool, string) {
 			return s.NotQuiet != "", s.NotQuiet
 		})},
 	{"Other threads took the core of",
 		"give each loop a core that nothing else uses (--core, and isolcpus at boot)", "",
-		ofTime(func(a *control.Activity) int64 { return a.OthersNs })},
+		ofTime(func(a *loopsurvey.Activity) int64 { return a.OthersNs })},
 	{"The hypervisor took the core of", "use dedicated CPUs", "",
 		ofTime(stolenNs)},
 	{"A signal, page faults or Go's runtime stopped", "start it with --lock-memory and --gc off",
 		"free memory on its host, turn swapping off, and measure again",
-		ofTime(func(a *control.Activity) int64 { return a.RuntimeNs })},
+		ofTime(func(a *loopsurvey.Activity) int64 { return a.RuntimeNs })},
 	{"A long pause stopped",
 		"unless it was suspended, run `wirepaxos doctor --core N` there; then measure again",
 		"see the findings about its host, and measure again", longPause},
 	{"Wake-ups or the scheduler delayed",
 		"pin each loop to a free core, with --core and --idle spin", "",
-		ofSetup(func(s *control.Setup, _ []Node) (bool, string) {
+		ofSetup(func(s *loopsurvey.Setup, _ []Node) (bool, string) {
 			if s.Core < 0 {
 				return true, "not pinned"
 			}
@@ -101,17 +101,17 @@ var causes = []cause{
 	{"Frames took the slow path through the kernel to",
 		"run the `wirepaxos nic steer` command that `wirepaxos admin status` prints there",
 		"its NIC does not steer them to one queue, so add --queues 1",
-		ofFrames(func(a *control.Activity) uint64 { return a.Slow })},
+		ofFrames(func(a *loopsurvey.Activity) uint64 { return a.Slow })},
 	{"Frames were dropped by", "lower the load, or read the reasons in `wirepaxos status` there",
 		"lower the load with --steps or --outstanding",
-		ofFrames(func(a *control.Activity) uint64 { return a.Drops })},
+		ofFrames(func(a *loopsurvey.Activity) uint64 { return a.Drops })},
 	{"Messages had to be sent again for",
 		"unless a node paused or dropped frames, check the links and the switch for loss", "",
-		ofFrames(func(a *control.Activity) uint64 { return a.Retransmissions })},
+		ofFrames(func(a *loopsurvey.Activity) uint64 { return a.Retransmissions })},
 	{"The votes of a restarted acceptor were ignored by",
 		"read `wirepaxos admin status` there, or with --experiment restart all nodes together",
 		"measure again",
-		ofFrames(func(a *control.Activity) uint64 { return a.IgnoredVotes })},
+		ofFrames(func(a *loopsurvey.Activity) uint64 { return a.IgnoredVotes })},
 	{"A restart interrupted", "read its log, and measure again",
 		"measure again",
 		func(n *Node, _ []Node) (float64, string) { return weightOf(n.Restarted), "" }},
@@ -132,7 +132,7 @@ func weightOf(hit bool) float64 {
 	return 0
 }
 
-func ofSetup(find func(*control.Setup, []Node) (bool, string)) finder {
+func ofSetup(find func(*loopsurvey.Setup, []Node) (bool, string)) finder {
 	return func(n *Node, all []Node) (float64, string) {
 		if n.Setup == nil {
 			return 0, ""
@@ -142,7 +142,7 @@ func ofSetup(find func(*control.Setup, []Node) (bool, string)) finder {
 	}
 }
 
-func ofTime(lostNs func(*control.Activity) int64) finder {
+func ofTime(lostNs func(*loopsurvey.Activity) int64) finder {
 	return func(n *Node, _ []Node) (float64, string) {
 		if n.Activity == nil {
 			return 0, ""
@@ -152,7 +152,7 @@ func ofTime(lostNs func(*control.Activity) int64) finder {
 	}
 }
 
-func ofFrames(counter func(*control.Activity) uint64) finder {
+func ofFrames(counter func(*loopsurvey.Activity) uint64) finder {
 	return func(n *Node, _ []Node) (float64, string) {
 		if n.Activity == nil {
 			return 0, ""
@@ -165,7 +165,7 @@ func ofFrames(counter func(*control.Activity) uint64) finder {
 
 // stolenNs estimates for how long a hypervisor had a loop's core: from the loop's stalls, or from
 // the steal time of its machine.
-func stolenNs(a *control.Activity) int64 {
+func stolenNs(a *loopsurvey.Activity) int64 {
 	return max(a.HostNs, int64(shareOf(a.StealTicks, a.Ticks)*float64(a.Ns)))
 }
 

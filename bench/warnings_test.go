@@ -7,17 +7,18 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/paxos/control"
+	"wirepaxos/internal/paxos/loopsurvey"
 )
 
 // surveyedNode returns a tuned node that had faults before its run, and the given one in it.
-func surveyedNode(name string, fault func(*control.Survey)) Node {
-	before := control.Survey{
-		Setup: control.Setup{Interface: "eth1", Core: 2, Idle: "spin",
+func surveyedNode(name string, fault func(*loopsurvey.Survey)) Node {
+	before := loopsurvey.Survey{
+		Setup: loopsurvey.Setup{Interface: "eth1", Core: 2, Idle: "spin",
 			Mode: "zerocopy", BusyPoll: "prefer",
 			DeferralNs: 200e3},
-		Activity: control.Activity{Ns: 9e9, BusyNs: 1e9, OthersNs: 1e9, HostNs: 1e9, RuntimeNs: 1e9,
-			LongestPauseNs: 1e9, Slow: 1e6, Drops: 1e6, Retransmissions: 1e6, IgnoredVotes: 1e6},
+		Activity: loopsurvey.Activity{Ns: 9e9, BusyNs: 1e9, OthersNs: 1e9, HostNs: 1e9,
+			RuntimeNs: 1e9, LongestPauseNs: 1e9, Slow: 1e6, Drops: 1e6, Retransmissions: 1e6,
+			IgnoredVotes: 1e6},
 	}
 	after := before
 	a := &after.Activity
@@ -28,7 +29,7 @@ func surveyedNode(name string, fault func(*control.Survey)) Node {
 }
 
 func TestWarningNamesNodeAndCause(t *testing.T) {
-	type survey = *control.Survey
+	type survey = *loopsurvey.Survey
 	sound := surveyedNode("acceptor 1", func(survey) {})
 	for want, fault := range map[string]func(survey){
 		"generic mode":     func(s survey) { s.Setup.Mode = "generic" },
@@ -66,7 +67,7 @@ func TestWarningNamesNodeAndCause(t *testing.T) {
 }
 
 func TestShortStallsExplainNoLongPause(t *testing.T) {
-	n := surveyedNode("client 4", func(s *control.Survey) {
+	n := surveyedNode("client 4", func(s *loopsurvey.Survey) {
 		s.Activity.OthersNs += 2e7
 		s.Activity.LongestPauseNs = 5e8
 	})
@@ -76,7 +77,7 @@ func TestShortStallsExplainNoLongPause(t *testing.T) {
 }
 
 func TestOtherValuesShareTheCosts(t *testing.T) {
-	nodes := []Node{surveyedNode("acceptor 1", func(*control.Survey) {})}
+	nodes := []Node{surveyedNode("acceptor 1", func(*loopsurvey.Survey) {})}
 	nodes[0].CountOtherValues(5e5, 1e5)
 	got := warningsOf([]surveyed{{nodes: nodes}})
 	if len(got) != 1 || !strings.Contains(got[0].text, "acceptor 1 (80 % of the values)") {
@@ -88,8 +89,9 @@ func TestOtherValuesShareTheCosts(t *testing.T) {
 }
 
 func TestSilentNodeIsUnknown(t *testing.T) {
-	nodes := []Node{surveyedNode("a", func(*control.Survey) {}), NewNode("b", nil, nil, 1),
-		NewNode("c", &control.Survey{Setup: control.Setup{Kernel: "6.1", Idle: "spin"}}, nil, 1)}
+	nodes := []Node{surveyedNode("a", func(*loopsurvey.Survey) {}), NewNode("b", nil, nil, 1),
+		NewNode("c", &loopsurvey.Survey{Setup: loopsurvey.Setup{Kernel: "6.1", Idle: "spin"}}, nil,
+			1)}
 	setup, run := setupRows("", nodes), activityRows("", nodes)
 	if !slices.Equal(run[1], []string{"a", "25 %", "2.50", "30.0", "1", "0", "0"}) ||
 		setup[2][1] != "unknown" || setup[3][1] != "6.1" || run[3][1] != "unknown" {
@@ -102,8 +104,8 @@ func TestSilentNodeIsUnknown(t *testing.T) {
 }
 
 func TestLostNodeAndNewLeaderAreNamed(t *testing.T) {
-	follows := &control.Survey{Setup: control.Setup{Idle: "spin"}}
-	leads := &control.Survey{Setup: follows.Setup, Ballot: 7}
+	follows := &loopsurvey.Survey{Setup: loopsurvey.Setup{Idle: "spin"}}
+	leads := &loopsurvey.Survey{Setup: follows.Setup, Ballot: 7}
 	nodes := []Node{NewNode("replica 1", nil, nil, 1), NewNode("replica 2", leads, leads, 1),
 		NewNode("replica 3", leads, leads, 1)}
 	nodes[0].Since(leads, nil)
@@ -118,8 +120,8 @@ func TestLostNodeAndNewLeaderAreNamed(t *testing.T) {
 
 // A warning is said once for all series, also if only an early round has its cause.
 func TestWarningIsSaidOnce(t *testing.T) {
-	sound := []Node{surveyedNode("a", func(*control.Survey) {})}
-	spoiled := []Node{surveyedNode("a", func(s *control.Survey) { s.Setup.Core = -1 })}
+	sound := []Node{surveyedNode("a", func(*loopsurvey.Survey) {})}
+	spoiled := []Node{surveyedNode("a", func(s *loopsurvey.Survey) { s.Setup.Core = -1 })}
 	s := Scenario{Name: SweepScenario}
 	for round, nodes := range [][]Node{spoiled, sound} {
 		for _, series := range []string{"one", "two"} {
@@ -133,7 +135,7 @@ func TestWarningIsSaidOnce(t *testing.T) {
 }
 
 func TestSetupWithInterruptsGetsNoAdviceToPoll(t *testing.T) {
-	nodes := []Node{surveyedNode("a", func(s *control.Survey) {
+	nodes := []Node{surveyedNode("a", func(s *loopsurvey.Survey) {
 		s.Setup.BusyPoll, s.Setup.DeferralNs = "off", 0
 	})}
 	s := Scenario{Points: []Point{{setup: "with interrupts", Runs: []Run{{Nodes: nodes}}}}}

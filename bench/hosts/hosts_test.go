@@ -13,8 +13,8 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/internal/dataplane/doctor"
+	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/control"
 )
 
 func TestBadConfigIsRefused(t *testing.T) {
@@ -116,12 +116,12 @@ func TestOnlySetupsThatPollDeferInterrupts(t *testing.T) {
 			t.Errorf("%s:\n%s", s.series, recipe)
 		}
 	}
-	polls := bench.Node{Setup: &control.Setup{BusyPoll: "prefer"}}
+	polls := bench.Node{Setup: &loopsurvey.Setup{BusyPoll: "prefer"}}
 	nodes := []bench.Node{polls, polls, polls, polls}
 	if err := m.whyNoPolling(nodes); err != nil || len(m.setups) != 5 {
 		t.Errorf("%d set-ups, %v", len(m.setups), err)
 	}
-	nodes[2].Setup = &control.Setup{BusyPoll: "stalled"}
+	nodes[2].Setup = &loopsurvey.Setup{BusyPoll: "stalled"}
 	if err := m.whyNoPolling(nodes); err == nil || !strings.HasPrefix(err.Error(), "c: ") {
 		t.Errorf("with one node that does not poll: %v", err)
 	}
@@ -154,12 +154,12 @@ func TestMeasurementAdaptsToTheHosts(t *testing.T) {
 }
 
 func TestStepsWithoutANodeAreLeftOut(t *testing.T) {
-	step := func(activity *control.Activity) bench.Point {
+	step := func(activity *loopsurvey.Activity) bench.Point {
 		return bench.Point{Runs: make([]bench.Run, 1), Nodes: []bench.Node{
-			{Name: "replica 1", Activity: &control.Activity{}},
+			{Name: "replica 1", Activity: &loopsurvey.Activity{}},
 			{Name: "replica 2", Activity: activity}}}
 	}
-	steps := []bench.Point{step(nil), step(&control.Activity{})}
+	steps := []bench.Point{step(nil), step(&loopsurvey.Activity{})}
 	err := checkAllAnswered(steps)
 	if err != nil || len(steps[0].Sound().Runs) != 0 || len(steps[1].Sound().Runs) != 1 {
 		t.Errorf("%v, with the steps %+v", err, steps)

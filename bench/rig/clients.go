@@ -12,6 +12,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -70,7 +71,7 @@ type clientLoop struct {
 
 	names         map[paxos.NodeID]string // see namesOf
 	before, after survey
-	earlier       map[paxos.NodeID]*control.Survey // the last answers in earlier steps of a sweep
+	earlier       map[paxos.NodeID]*loopsurvey.Survey // the last answers in a sweep's past steps
 
 	notes     func() []bench.StageNote // of its loop; nil: no tracing
 	breakdown *bench.Breakdown         // of the load that has ended
@@ -85,7 +86,7 @@ func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*cl
 	s := &node.ClientSpec{Proposer: c.cfg.Proposer, TakeOver: c.cfg.TakeOver,
 		Keep: c.cfg.SessionFile != "", Reopen: c.cfg.SessionFile == "",
 		Patient: c.cfg.SessionFile == ""} // the file is written only once all are open
-	l := &clientLoop{group: f.Group, earlier: map[paxos.NodeID]*control.Survey{}}
+	l := &clientLoop{group: f.Group, earlier: map[paxos.NodeID]*loopsurvey.Survey{}}
 	l.id = paxos.NodeID(nodes[slices.IndexFunc(nodes, isClient(f))])
 	l.names = namesOf(f, l.id)
 	load := c.cfg.Load

@@ -12,9 +12,9 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/node"
 )
 
@@ -66,7 +66,7 @@ type FloorEnd struct {
 	Dir string // a replica makes synchronous writes below it; "": none
 
 	local    cluster.Endpoint
-	setup    control.Setup
+	setup    loopsurvey.Setup
 	port     dataplane.Port
 	loop     *dataplane.Loop
 	replicas []dataplane.Peer // excluding this process
@@ -116,7 +116,7 @@ func OpenFloor(s node.Spec) (*FloorEnd, error) {
 	e.roles = append(e.roles, nameOf(&local, paxos.NodeID(s.Nodes[0])))
 	e.port, e.replicas = port, peers[:len(replicas)]
 	idle := local.Idle.Resolve(local.Core != dataplane.NoCore)
-	e.setup = control.Setup{Core: local.Core, Idle: string(idle),
+	e.setup = loopsurvey.Setup{Core: local.Core, Idle: string(idle),
 		Interface: port.Info().Interface, Queue: port.Info().Queue}
 	e.setup.ReadMachine()
 	return e, nil
@@ -186,8 +186,8 @@ func (e *FloorEnd) Sweep(ctx context.Context, s *LoadSweep, first Load) error {
 }
 
 // survey describes this process. It runs on the loop.
-func (e *FloorEnd) survey() *control.Survey {
-	s := &control.Survey{Incarnation: uint64(os.Getpid()), Setup: e.setup}
+func (e *FloorEnd) survey() *loopsurvey.Survey {
+	s := &loopsurvey.Survey{Incarnation: uint64(os.Getpid()), Setup: e.setup}
 	s.ReadLoop(e.loop, e.port)
 	s.Activity.ReadTicks()
 	return s

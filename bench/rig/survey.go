@@ -9,9 +9,9 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/control"
 )
 
 // A client surveys all nodes at the end of the warm-up, and again after the last answer. Its load
@@ -19,7 +19,7 @@ import (
 
 // survey has the answers of one round, by the keys of namesOf.
 type survey struct {
-	answers   map[paxos.NodeID]*control.Survey
+	answers   map[paxos.NodeID]*loopsurvey.Survey
 	delivered uint64 // values of the client when the round began
 	submitted uint64 // likewise
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/bench/rig"
+	"wirepaxos/cmd/internal/gctune"
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
@@ -275,7 +276,7 @@ func TestRoleHoldsItsMachine(t *testing.T) {
 	var s control.Status
 	eventually(t, "the acceptor answers",
 		func() bool { return control.Ask(socket, "status", &s) == nil }, p.Stderr.String)
-	if s.GC.Percent != -1 || s.GC.LimitBytes < dataplane.GarbageRoom ||
+	if s.GC.Percent != -1 || s.GC.LimitBytes < gctune.GarbageRoom ||
 		s.GC.Cycles < s.Loop.GCCycles || s.Loop.FIFO {
 		t.Errorf("%+v, loop %+v", s.GC, s.Loop)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/internal/gctune"
 	"wirepaxos/cmd/internal/sockets"
-	"wirepaxos/dataplane"
 	"wirepaxos/internal/logs"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -121,7 +121,7 @@ func (o *nodeFlags) start(role cluster.Roles,
 	if err != nil {
 		return nil, nil, err
 	}
-	dataplane.CollectLate(o.gc == gcOff)
+	gctune.CollectLate(o.gc == gcOff)
 	if o.socket.Path != "" {
 		if err := h.Listen(o.socket.Path); err != nil {
 			h.Close()

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/dataplane"
 	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/internal/dataplane/peertable"
 )
 
 // kernel plays the other side of the rings in plain memory. So tests can do what only some drivers
@@ -38,7 +38,7 @@ func newFakeOf(t testing.TB, c cells, mtu int) (*Port, *kernel) {
 	tmpl, err := p.link.Template(header.Addr{MAC: macB})
 	must(t, err)
 	p.templates = []header.Template{tmpl}
-	p.peers = dataplane.NewPeerTable(1)
+	p.peers = peertable.New(1)
 	p.peers.Add(macB.Key(), 0)
 	memory := func() ringMemory {
 		return ringMemory{producer: new(atomic.Uint32), consumer: new(atomic.Uint32),

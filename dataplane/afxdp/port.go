@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/internal/dataplane/peertable"
 	"wirepaxos/internal/dataplane/quirk"
 	"wirepaxos/internal/portcap"
 )
@@ -33,7 +34,7 @@ type Port struct {
 	socket
 	cells     cells
 	link      header.Link
-	peers     dataplane.PeerTable
+	peers     peertable.Table
 	templates []header.Template // by peer
 	headerLen int
 	mtu       int
@@ -198,7 +199,7 @@ func (p *Port) address(n *nic, c *Config) *Error {
 		return fault(ErrConfig, fmt.Errorf("the interface's MTU is %d", n.mtu),
 			"run `ip link set dev %s mtu 1500`", n.name)
 	}
-	p.peers = dataplane.NewPeerTable(len(c.Peers))
+	p.peers = peertable.New(len(c.Peers))
 	p.templates = make([]header.Template, len(c.Peers)+1)
 	p.addrs = make([]dataplane.Addr, len(c.Peers)+1)
 	p.neighbours.wanted = make([]atomic.Uint32, len(c.Peers))

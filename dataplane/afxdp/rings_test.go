@@ -10,6 +10,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/internal/dataplane/peertable"
 )
 
 func send(t testing.TB, p *Port, n int) {
@@ -350,10 +351,10 @@ func FuzzRxBurst(f *testing.F) {
 		p.link = raw
 		if viaUDP {
 			p.link = header.Link{Kind: header.UDP4, MAC: macA, IP: ipA, Port: 7000}
-			p.peers = dataplane.NewPeerTable(1)
+			p.peers = peertable.New(1)
 			p.peers.Add(p.link.Key(header.Addr{IP: ipB, Port: 7001}), 0)
 		} else {
-			p.peers = dataplane.NewPeerTable(1)
+			p.peers = peertable.New(1)
 			p.peers.Add(macB.Key(), 0)
 		}
 		if !k.deliver(bytes) {

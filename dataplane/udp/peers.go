@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/dataplane/peertable"
 )
 
 var _ dataplane.Roamer = (*Port)(nil)
@@ -56,7 +57,7 @@ func (s *sockaddr) key() uint64 {
 // peerTable finds the address of a peer to send, and the peer of an address to receive.
 type peerTable struct {
 	names   []sockaddr // by Peer; the last is for answers to unknown addresses
-	byName  dataplane.PeerTable
+	byName  peertable.Table
 	listen  netip.Addr
 	unknown dataplane.Peer // of frames from other addresses; NoPeer: they are dropped
 }
@@ -67,7 +68,7 @@ func newPeerTable(listen netip.Addr, peers []netip.AddrPort) (peerTable, error) 
 			int(dataplane.NoPeer)-1)
 	}
 	t := peerTable{names: make([]sockaddr, len(peers)+1), listen: listen,
-		byName: dataplane.NewPeerTable(len(peers)), unknown: dataplane.NoPeer}
+		byName: peertable.New(len(peers)), unknown: dataplane.NoPeer}
 	for i, at := range peers {
 		if !at.IsValid() {
 			continue

@@ -35,7 +35,7 @@ import (
 // may differ between machines, the nodes may not. A new cluster with the same nodes needs a
 // converted file with a new id.
 //
-// Identities: an acceptor votes if its state directory holds any (identity.go).
+// Identities: an acceptor votes if its state directory holds any (package statedir).
 
 // confNumbers is how many numbers each kind of node has.
 const confNumbers = 16

@@ -3,7 +3,6 @@
 //
 // A process that has a control socket answers requests there: "status", "usage", "members",
 // "handover", "capture", "reload", and those that its program adds (Listen). This package has the
-// socket's protocol (Ask), the types of the answers (Status and what it holds), the operations that
-// need several requests or processes (ChangeMembers, AskProcesses), and human-readable output
-// (PrintHealth, PrintLeadership, PrintMembers, PrintKeys, Trouble).
+// socket's protocol (Ask), the types of the answers (Status and what it holds), and the operations
+// that need several requests or processes (ChangeMembers, AskProcesses, Judge).
 package control

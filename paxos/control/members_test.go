@@ -89,14 +89,3 @@ func TestLongChangeSaysEachTextOnce(t *testing.T) {
 		t.Errorf("it told %q, and returned %v", said, err)
 	}
 }
-
-// Only a leader is sure to know the last change.
-func TestListWithoutALeaderMayBeOld(t *testing.T) {
-	for _, leads := range []bool{true, false} {
-		var text strings.Builder
-		PrintMembers(&text, &MembersAnswer{Node: 1, Leads: leads})
-		if strings.Contains(text.String(), "out of date") == leads {
-			t.Errorf("leads (%v): it says\n%s", leads, text.String())
-		}
-	}
-}

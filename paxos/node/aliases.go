@@ -7,7 +7,6 @@ import (
 	"wirepaxos/paxos/internal/shell/config"
 	"wirepaxos/paxos/internal/shell/recovery"
 	"wirepaxos/paxos/internal/shell/statedir"
-	"wirepaxos/paxos/internal/shell/storage"
 )
 
 // The public names of internal packages. Fields and methods are documented at the definitions, for
@@ -18,8 +17,6 @@ type (
 	Sizes = config.Sizes
 	// StateDirs are the state directories that disaster recovery reads, and its options.
 	StateDirs = recovery.StateDirs
-	// History says how much of the old cluster's log disaster recovery has preserved.
-	History = recovery.History
 )
 
 // UsualSizes returns the default sizes.
@@ -27,9 +24,6 @@ func UsualSizes() Sizes { return config.DefaultSizes() }
 
 // MTU returns the frame payload size that the file sets, or the default.
 func MTU(f *cluster.File) int { return config.MTU(f) }
-
-// LogBase returns the prefix of the names of a log's files.
-func LogBase(s *statedir.State, role cluster.Roles) string { return storage.LogBase(s, role) }
 
 // HostDirs returns state directories on the host's file system.
 func HostDirs(names []string) *StateDirs { return recovery.HostDirs(names) }

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/internal/sys"
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
-	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/core/wire"
 )
 
@@ -24,16 +24,16 @@ const (
 // Survey returns the figures of the processes that run some nodes, this one included. It leaves out
 // those that do not answer within about a second, as releases before 0.7 never do. It holds each
 // loop up for some ten microseconds, and returns early when the local loop ends.
-func (p *Process) Survey(nodes paxos.NodeSet) map[paxos.NodeID]*control.Survey {
+func (p *Process) Survey(nodes paxos.NodeSet) map[paxos.NodeID]*loopsurvey.Survey {
 	return p.Trace(nodes, nil)
 }
 
 // Trace is Survey with a query that fits one frame. Processes with a Spec.Trace add their answer.
-func (p *Process) Trace(nodes paxos.NodeSet, query []byte) map[paxos.NodeID]*control.Survey {
+func (p *Process) Trace(nodes paxos.NodeSet, query []byte) map[paxos.NodeID]*loopsurvey.Survey {
 	n := p.node
 	n.admin.asking.Lock()
 	defer n.admin.asking.Unlock()
-	all := map[paxos.NodeID]*control.Survey{}
+	all := map[paxos.NodeID]*loopsurvey.Survey{}
 	if own := nodes & n.here; own != 0 {
 		if s := p.readSurvey(own.Least()); s != nil {
 			s.Trace = p.answerQuery(query)
@@ -59,7 +59,7 @@ func (p *Process) Trace(nodes paxos.NodeSet, query []byte) map[paxos.NodeID]*con
 				continue
 			}
 			texts[id] += m.text
-			s := &control.Survey{}
+			s := &loopsurvey.Survey{}
 			if m.flags&wire.FlagLast != 0 && json.Unmarshal([]byte(texts[id]), s) == nil {
 				all[id], missing = s, missing&^paxos.SetOf(id)
 			}
@@ -99,9 +99,9 @@ func (p *Process) answerQuery(query []byte) json.RawMessage {
 }
 
 // readSurvey reads the figures of this process for a node. It returns nil if the loop does not run.
-func (p *Process) readSurvey(asker paxos.NodeID) *control.Survey {
-	s := &control.Survey{Incarnation: uint64(p.node.incarnation),
-		Setup: control.Setup{Core: p.loop.Core(), Idle: p.idle.String()}}
+func (p *Process) readSurvey(asker paxos.NodeID) *loopsurvey.Survey {
+	s := &loopsurvey.Survey{Incarnation: uint64(p.node.incarnation),
+		Setup: loopsurvey.Setup{Core: p.loop.Core(), Idle: p.idle.String()}}
 	p.checkPrograms()
 	if p.loop.Inspect(func() {
 		s.ReadLoop(p.loop, p.ports...)

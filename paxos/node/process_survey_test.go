@@ -3,8 +3,8 @@ package node
 import (
 	"testing"
 
+	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
 )
@@ -21,7 +21,7 @@ func TestClientSurveysTheNodesThatRun(t *testing.T) {
 	client := s.start(s.spec(siteClient, 1, 2, 3), false)
 	s.serves(client)
 	all[2].stop()
-	var got map[paxos.NodeID]*control.Survey
+	var got map[paxos.NodeID]*loopsurvey.Survey
 	s.until("three processes answer", func() bool {
 		got = client.process.Survey(1<<1 | 1<<2 | 1<<3 | 1<<siteClient)
 		return len(got) == 3
@@ -55,7 +55,7 @@ func TestEachClientLearnsOfAPauseOnce(t *testing.T) {
 		asker        paxos.NodeID
 		latest, want int64
 	}{{client6, 900, 900}, {client8, 5, 900}, {client6, 3, 5}} {
-		a := control.Activity{LongestPauseNs: c.latest}
+		a := loopsurvey.Activity{LongestPauseNs: c.latest}
 		n.readActivity(&a, c.asker)
 		if a.LongestPauseNs != c.want {
 			t.Errorf("%+v: it is told %d ns", c, a.LongestPauseNs)

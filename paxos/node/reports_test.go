@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/paxos/statustext"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -75,7 +76,7 @@ func (o *outage) expect(want string, at ...*roamingHost) {
 
 func (o *outage) printed(h *roamingHost) string {
 	var b bytes.Buffer
-	control.PrintHealth(&b, []control.ProcessAnswer{{Status: o.status(h)}})
+	statustext.PrintHealth(&b, []control.ProcessAnswer{{Status: o.status(h)}})
 	return b.String()
 }
 

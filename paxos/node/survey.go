@@ -1,6 +1,7 @@
 package node
 
 import (
+	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
 )
@@ -14,7 +15,7 @@ func (n *Node) askSurveys(nodes paxos.NodeSet, token uint64, query string) {
 }
 
 // readActivity adds the counters of roles and links, and the longest pause that is new to asker.
-func (n *Node) readActivity(a *control.Activity, asker paxos.NodeID) {
+func (n *Node) readActivity(a *loopsurvey.Activity, asker paxos.NodeID) {
 	pauses := &n.admin.pauses
 	for id := range pauses {
 		pauses[id] = max(pauses[id], a.LongestPauseNs)
@@ -40,7 +41,7 @@ func (n *Node) readActivity(a *control.Activity, asker paxos.NodeID) {
 }
 
 // readProtocol adds whether a local proposer leads, the log's length, and what protects frames.
-func (n *Node) readProtocol(s *control.Survey) {
+func (n *Node) readProtocol(s *loopsurvey.Survey) {
 	for _, r := range n.roles.proposers {
 		if ballot, leads := r.Leading(); leads {
 			s.Ballot = uint64(ballot)
@@ -52,10 +53,10 @@ func (n *Node) readProtocol(s *control.Survey) {
 	}
 	switch {
 	case n.net.Encrypts():
-		s.Setup.Key = control.KeyEncrypts
+		s.Setup.Key = loopsurvey.KeyEncrypts
 	case n.net.Authenticates():
-		s.Setup.Key = control.KeyAuthenticates
+		s.Setup.Key = loopsurvey.KeyAuthenticates
 	default:
-		s.Setup.Key = control.KeyNone
+		s.Setup.Key = loopsurvey.KeyNone
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/internal/paxos/statustext"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -137,7 +138,7 @@ func TestLongCallersFollowAKeyRotation(t *testing.T) {
 		t.Helper()
 		until(t, fmt.Sprintf("key status says %q", texts), func() bool {
 			var out strings.Builder
-			control.PrintKeys(&out, []control.ProcessAnswer{{Status: statusOf(t, r)}})
+			statustext.PrintKeys(&out, []control.ProcessAnswer{{Status: statusOf(t, r)}})
 			words := strings.Join(strings.Fields(out.String()), " ")
 			return strings.Contains(words, texts[0]) && strings.Contains(words, texts[1])
 		})

@@ -12,7 +12,7 @@ import (
 
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/statedir"
-	"wirepaxos/paxos/node"
+	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
 
@@ -36,7 +36,7 @@ type logOp struct {
 }
 
 func (m *machine) logStore(s *statedir.State, role cluster.Roles) (wal.Store, error) {
-	d := &logDisk{m: m, path: filepath.Join(s.Dir(), node.LogBase(s, role)) + ".log-"}
+	d := &logDisk{m: m, path: filepath.Join(s.Dir(), storage.LogBase(s, role)) + ".log-"}
 	return d, m.disk.attempt(opOpen, d.path)
 }
 

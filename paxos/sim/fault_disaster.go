@@ -14,6 +14,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/recovery"
 	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/wal"
@@ -37,7 +38,7 @@ func (f *faults) recoverDisaster(r *random) {
 
 // checkDisaster recovers a cluster with a new id, and checks its claims. It returns nil if the
 // recovery refuses.
-func (f *faults) checkDisaster(left *leftover, id uint64, r *random) *node.History {
+func (f *faults) checkDisaster(left *leftover, id uint64, r *random) *recovery.History {
 	file, h, err := left.recover(id, 0, 0, r)
 	if isBadBlock(err) || adviceOf(err) != 0 && !left.isEnough {
 		f.tally["recoveries that needed --keep"]++
@@ -67,7 +68,7 @@ func (f *faults) checkDisaster(left *leftover, id uint64, r *random) *node.Histo
 }
 
 // acceptLoss is an operator who tries --keep with each learner, until nothing is missing.
-func (left *leftover) acceptLoss(id uint64, r *random) (file *cluster.File, h *node.History,
+func (left *leftover) acceptLoss(id uint64, r *random) (file *cluster.File, h *recovery.History,
 	err error) {
 	for _, n := range left.w.plan.file.Learners() {
 		next, history, refusal := left.recover(id+2*uint64(n.ID), n.ID, 0, r)
@@ -91,7 +92,7 @@ func adviceOf(err error) (keep uint16) {
 
 // recover forces a new cluster from the surviving files. See node.StateDirs for keep and before.
 func (left *leftover) recover(id uint64, keep uint16, before paxos.Instance, r *random) (
-	*cluster.File, *node.History, error) {
+	*cluster.File, *recovery.History, error) {
 	file := *left.w.plan.file
 	dirs := node.StateDirs{
 		Names: []string{stateDir}, Sizes: left.w.plan.sizes, Keep: keep, Before: before,
@@ -185,7 +186,7 @@ func (m *machine) remains(r *random) []name {
 
 // checkRecovered checks that all learners with a state in a recovered cluster have the same one.
 // deliver gets the values in their journals (the learners' logs of delivered values).
-func (f *faults) checkRecovered(left *leftover, file *cluster.File, h *node.History,
+func (f *faults) checkRecovered(left *leftover, file *cluster.File, h *recovery.History,
 	deliver func(*paxos.Delivery)) {
 	var first *paxos.Learner
 	for _, n := range file.Learners() {

@@ -15,48 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/dataplane"
+	"wirepaxos/internal/paxos/statustest"
 	"wirepaxos/paxos/control"
-	"wirepaxos/paxos/wal"
 )
-
-// sample is the status of a process with each role.
-func sample(group uint16) *control.Status {
-	s := &control.Status{Cluster: "0x7", Group: group, PID: 9,
-		Ports:   []control.PortStatus{{Info: dataplane.Info{Interface: "eth1", Queue: 3}}},
-		Dropped: map[string]uint64{"check": 4, "of-tomorrow": 5},
-		Senders: []control.SenderStatus{{Node: 2, Lost: 6}},
-		Peers: []control.PeerStatus{{Node: 2, Acks: true, RTTNs: 30e6, MinRTTNs: 29e6, Window: 9000,
-			InFlight: 800, Sent: 70, Lost: 3, Loss: 0.04, MTU: 1252, Narrow: true},
-			{Node: 3, Sent: 5, Silent: true}},
-		Acceptors: []control.AcceptorStatus{{ID: 1, Votes: true,
-			Log: &control.LogStatus{Stats: wal.Stats{P99Ns: 2e6, Full: "no space"}}}},
-		Proposers: []control.ProposerStatus{{ID: 1, Leads: true,
-			Took: map[uint64]uint64{512: 1, 1 << 12: 2, 1 << 40: 3}, TookSum: 5e9,
-			Members: &control.MembersStatus{
-				Acceptors: []control.MemberStatus{{ID: 2, Votes: true}},
-			},
-		}},
-		Learners: []control.LearnerStatus{{ID: 1}}, Clients: []control.ClientStatus{{ID: 5}},
-		Trouble: []string{"a", "b"},
-	}
-	s.Ports[0].RxDropped = 7
-	s.Acceptors[0].Counters.BelowLow = 8
-	s.Loop.Away.Others[3] = 9
-	s.Loop.LongestGapNs = 1.5e9
-	return s
-}
-
-// process answers on a control socket until it is closed.
-func process(t *testing.T, path string, status func() (any, error)) *control.Control {
-	t.Helper()
-	c, err := control.Listen(path, map[string]control.Answer{"status": control.NoWords(status)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { c.Close() })
-	return c
-}
 
 // exporter is a running exporter and the lines that it wrote.
 type exporter struct {
@@ -129,7 +90,9 @@ func (e *exporter) expect(lines ...string) {
 // this version does not know, and those that are 0.
 func TestMetrics(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
-	process(t, path, func() (any, error) { return []*control.Status{sample(1), sample(2)}, nil })
+	statustest.Process(t, path, func() (any, error) {
+		return []*control.Status{statustest.Sample(1), statustest.Sample(2)}, nil
+	})
 	l := `{cluster="0x7",group="2",`
 	socket := `socket="` + path + `"}`
 	serve(t, path).expect(
@@ -168,14 +131,14 @@ func TestMetrics(t *testing.T) {
 func TestProcessDown(t *testing.T) {
 	dir := t.TempDir()
 	first, second := filepath.Join(dir, "1.sock"), filepath.Join(dir, "2.sock")
-	c := process(t, first, func() (any, error) { return sample(1), nil })
+	c := statustest.Process(t, first, func() (any, error) { return statustest.Sample(1), nil })
 	e := serve(t, filepath.Join(dir, "*.sock"))
 	up := func(path string, value int) string {
 		return fmt.Sprintf(`wirepaxos_up{cluster="0x7",group="1",socket="%s"} %d`, path, value)
 	}
 	e.expect(up(first, 1))
 	broken := errors.New("the loop hangs")
-	process(t, second, func() (any, error) { return nil, broken })
+	statustest.Process(t, second, func() (any, error) { return nil, broken })
 	c.Close()
 	for range 2 {
 		e.expect(up(first, 0), `wirepaxos_up{cluster="",group="",socket="`+second+`"} 0`)
@@ -184,7 +147,7 @@ func TestProcessDown(t *testing.T) {
 		!strings.Contains(e.warned[1], broken.Error()) {
 		t.Errorf("%q", e.warned)
 	}
-	process(t, first, func() (any, error) { return sample(1), nil })
+	statustest.Process(t, first, func() (any, error) { return statustest.Sample(1), nil })
 	e.expect(up(first, 1))
 }
 
@@ -193,10 +156,10 @@ func TestProcessDown(t *testing.T) {
 func TestOneQuestionAtATime(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
 	asked, hangs := make(chan int, 9), make(chan bool)
-	process(t, path, func() (any, error) {
+	statustest.Process(t, path, func() (any, error) {
 		asked <- 0
 		<-hangs
-		return sample(1), nil
+		return statustest.Sample(1), nil
 	})
 	s, err := NewSources([]string{path})
 	if err != nil {
@@ -224,8 +187,8 @@ func TestOneQuestionAtATime(t *testing.T) {
 func TestOneHangs(t *testing.T) {
 	dir, hangs := t.TempDir(), make(chan bool)
 	first, second := filepath.Join(dir, "1"), filepath.Join(dir, "2")
-	process(t, first, func() (any, error) { <-hangs; return sample(1), nil })
-	process(t, second, func() (any, error) { return sample(1), nil })
+	statustest.Process(t, first, func() (any, error) { <-hangs; return statustest.Sample(1), nil })
+	statustest.Process(t, second, func() (any, error) { return statustest.Sample(1), nil })
 	s, err := NewSources([]string{first, second})
 	if err != nil {
 		t.Fatal(err)
@@ -267,7 +230,7 @@ func TestOneHangs(t *testing.T) {
 // An exporter is a source too: it passes on what its processes answer.
 func TestExporterAsSource(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
-	process(t, path, func() (any, error) { return sample(1), nil })
+	statustest.Process(t, path, func() (any, error) { return statustest.Sample(1), nil })
 	e := serve(t, path)
 	s, err := NewSources([]string{e.address, "http://127.0.0.1:1"})
 	if err != nil {
@@ -284,10 +247,10 @@ func TestExporterAsSource(t *testing.T) {
 // No text of an answer can forge a line, whether it comes from a socket or over HTTP.
 func TestAnswersStayText(t *testing.T) {
 	const forged = "x\nFORGED \x1b[2J"
-	status := sample(1)
+	status := statustest.Sample(1)
 	status.Cluster = forged
 	path := filepath.Join(t.TempDir(), "s")
-	process(t, path, func() (any, error) { return status, nil })
+	statustest.Process(t, path, func() (any, error) { return status, nil })
 	exporter := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode([]control.ProcessAnswer{{Status: status}})
 	}))

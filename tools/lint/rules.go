@@ -207,7 +207,7 @@ func checkClock(s *source) []fault {
 	return faults
 }
 
-// layerOf returns a folder's index in layers, or -1. internal/dataplane is a part of that layer.
+// layerOf returns a folder's index in layers, or -1. internal/LAYER is a part of that layer.
 func layerOf(folder string) int {
 	folder = strings.TrimPrefix(folder, "internal/")
 	return slices.IndexFunc(layers, func(top string) bool { return isWithin(folder, top) })

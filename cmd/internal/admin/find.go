@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"wirepaxos/cmd/internal/screen"
 	"wirepaxos/cmd/internal/sockets"
 	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/paxos/control"
@@ -180,7 +181,7 @@ func describe(paths []string) (all []localNode) {
 }
 
 func nodesOf(s *control.Status) (ids []string) {
-	for _, n := range watch.Clusters(nil, []control.ProcessAnswer{{Status: s}})[0].Nodes {
+	for _, n := range screen.Clusters(nil, []control.ProcessAnswer{{Status: s}})[0].Nodes {
 		ids = append(ids, fmt.Sprint(n.ID))
 	}
 	return slices.Compact(ids)

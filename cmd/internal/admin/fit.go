@@ -7,7 +7,7 @@ import (
 	"unicode"
 )
 
-// part is a kind of line in a picture of watch.Screen. The last part is left out first.
+// part is a kind of line in a picture of screen.Screen. The last part is left out first.
 type part int
 
 const (

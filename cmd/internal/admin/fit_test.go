@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// picture returns what watch.Screen draws for three replicas.
+// picture returns what screen.Screen draws for three replicas.
 func picture(warnings int) string {
 	text := "cluster 0x1, group 1\n"
 	for i := range warnings {

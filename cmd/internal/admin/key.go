@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/usage"
+	"wirepaxos/internal/paxos/statustext"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/seal"
@@ -91,7 +92,7 @@ func newKeyStatus() *cobra.Command {
 		Short:   "Show the keys that nodes and callers use, and which can be dropped",
 		Example: "  wirepaxos key status"}
 	addFinder(c).run(0, func(sockets, _ []string) error {
-		if !control.PrintKeys(stdout, control.AskProcesses(sockets, 0)) {
+		if !statustext.PrintKeys(stdout, control.AskProcesses(sockets, 0)) {
 			return control.Failed("not every process answered")
 		}
 		return nil

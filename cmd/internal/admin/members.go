@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/internal/usage"
+	"wirepaxos/internal/paxos/statustext"
 	"wirepaxos/paxos/control"
 )
 
@@ -49,7 +50,7 @@ it rejoins automatically if the others are a majority.`),
 		if asJSON {
 			return cli.PrintJSON(m)
 		}
-		control.PrintMembers(stdout, m)
+		statustext.PrintMembers(stdout, m)
 		return nil
 	})
 	list.Flags().BoolVar(&asJSON, "json", false, "print a JSON object")

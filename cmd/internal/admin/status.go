@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/internal/paxos/statustext"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/watch"
 )
@@ -71,10 +72,10 @@ func (o *statusFlags) print(answers []control.ProcessAnswer) error {
 			return err
 		}
 	}
-	verdict := control.PrintHealth(text, answers)
+	verdict := statustext.PrintHealth(text, answers)
 	if o.details {
 		fmt.Fprintln(text)
-		control.PrintLeadership(text, answers)
+		statustext.PrintLeadership(text, answers)
 	}
 	silent := slices.ContainsFunc(answers,
 		func(a control.ProcessAnswer) bool { return a.Error != "" })

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/cli"
+	"wirepaxos/cmd/internal/screen"
 	"wirepaxos/cmd/internal/sockets"
 	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/internal/logs"
@@ -46,7 +47,7 @@ be a pattern in quotes. Both are looked up at each scrape.`,
 }
 
 func newTop() *cobra.Command {
-	s := watch.Screen{Output: stdout}
+	s := screen.Screen{Output: stdout}
 	c := &cobra.Command{
 		Use:   "top [SOCKET|URL...]",
 		Short: "Show a running cluster on one screen, health warnings first",

@@ -14,7 +14,7 @@ import (
 // A directory can have the pins of several clusters. A disaster recovery leaves the old cluster's.
 // A node's state may also have been copied or mounted beside the pin of a node that had waited, or
 // that had even bootstrapped. Releases up to 0.10.0 then voided the real pin as a recovery does.
-// ../wal/FORMAT.md, "Identity and pin", has the rule.
+// paxos/wal/FORMAT.md, "Identity and pin", has the rule.
 
 // candidate is the pin of one cluster.
 type candidate struct {

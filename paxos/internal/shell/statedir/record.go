@@ -17,8 +17,8 @@ import (
 	"wirepaxos/paxos/internal/shell/statefile"
 )
 
-// The state record holds all the small state of a node, in two copies. ../wal/FORMAT.md, "The state
-// record", has the format and the rules.
+// The state record holds all the small state of a node, in two copies. paxos/wal/FORMAT.md, "The
+// state record", has the format and the rules.
 
 // The keys of the record. All but the last two are also the extensions of the files of format 1.
 const (

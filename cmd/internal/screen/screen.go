@@ -1,4 +1,5 @@
-package watch
+// Package screen is the live display of `admin watch`. It asks its sources once for each refresh.
+package screen
 
 import (
 	"cmp"
@@ -16,11 +17,12 @@ import (
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/watch"
 )
 
 // Screen shows Sources once a second.
 type Screen struct {
-	Sources *Sources
+	Sources *watch.Sources
 	Output  io.Writer
 	Once    bool // print once and return
 	JSON    bool // print the Clusters instead, a line each time

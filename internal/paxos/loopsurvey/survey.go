@@ -1,6 +1,7 @@
 //go:build linux
 
-package control
+// Package loopsurvey describes how a process is set up and what it did, for measurements.
+package loopsurvey
 
 import (
 	"encoding/json"

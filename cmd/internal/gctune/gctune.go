@@ -1,4 +1,5 @@
-package dataplane
+// Package gctune tunes the garbage collector of a program.
+package gctune
 
 import (
 	"runtime/debug"

@@ -1,4 +1,4 @@
-package watch
+package screen
 
 import (
 	"encoding/json"
@@ -8,12 +8,15 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"wirepaxos/internal/paxos/statustest"
+	"wirepaxos/internal/paxos/statustext"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/watch"
 )
 
 // pictures are the answers of a cluster at two times, two seconds apart.
 func pictures() (earlier, now []control.ProcessAnswer) {
-	first, second := sample(1), sample(1)
+	first, second := statustest.Sample(1), statustest.Sample(1)
 	first.UptimeS, second.UptimeS = 10, 12
 	first.Usage.CPUNs, second.Usage.CPUNs = 1e9, 2e9
 	first.Loop.Cycles, second.Loop.Cycles, second.Loop.BusyCycles = 100, 200, 25
@@ -21,7 +24,7 @@ func pictures() (earlier, now []control.ProcessAnswer) {
 	second.Learners[0].Watermark, second.Learners[0].High = 70, 90
 	second.Proposers[0].Ballot, second.Proposers[0].SinceS = "3.1", 5
 	second.Proposers[0].Members.Acceptors[0].Seat = 1
-	follower := sample(1) // it led before, and has not noticed yet that another one does
+	follower := statustest.Sample(1) // it led before, and has not noticed yet that another one does
 	follower.Proposers[0].ID, follower.Proposers[0].SinceS = 2, 60
 	return []control.ProcessAnswer{{Socket: "/run/a", Status: first}}, []control.ProcessAnswer{
 		{Socket: "/run/b", Status: follower}, {Socket: "/run/a", Status: second},
@@ -111,7 +114,7 @@ func TestScreenHasTheVerdict(t *testing.T) {
 	now[0].Status.Health = &control.ClusterHealth{Verdict: control.Degraded, Leader: 1}
 	now[1].Status.Health = &control.ClusterHealth{Verdict: control.Down, Voters: 3, Working: 1}
 	var status, screen strings.Builder
-	control.PrintHealth(&status, now[:2])
+	statustext.PrintHealth(&status, now[:2])
 	c := Clusters(earlier, now)[1]
 	c.text(&screen)
 	first, _, _ := strings.Cut(status.String(), "\n")
@@ -126,8 +129,8 @@ func TestScreen(t *testing.T) {
 	if err := os.Mkdir(filepath.Dir(path), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	process(t, path, func() (any, error) { return sample(1), nil })
-	sources, err := NewSources([]string{path, "/none"})
+	statustest.Process(t, path, func() (any, error) { return statustest.Sample(1), nil })
+	sources, err := watch.NewSources([]string{path, "/none"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +162,7 @@ func TestScreen(t *testing.T) {
 // A pattern that no socket has is told, and not taken for a cluster in which all is well.
 func TestScreenOfNothing(t *testing.T) {
 	pattern := filepath.Join(t.TempDir(), "*")
-	sources, err := NewSources([]string{pattern})
+	sources, err := watch.NewSources([]string{pattern})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,2 @@
+// Package statustext prints the answers of package control for operators.
+package statustext
