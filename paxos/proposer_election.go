@@ -94,7 +94,7 @@ func (p *Proposer) sendHeartbeats(now Time, out *Outbox) {
 			m.Sent = now
 			m.Epoch = p.group.Membership.Epoch
 			m.Age, m.Flags = now+p.clock.Ahead, flags
-			if p.followers.Lagging.Has(id) { // it gets no votes
+			if p.followers.Lagging.Has(id) || now < p.gaps[id].vouchUntil { // it gets no votes
 				m.Flags, m.High = flags|wire.FlagTail, p.recovery.ChosenByBallot()
 			}
 		}

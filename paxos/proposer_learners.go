@@ -48,6 +48,22 @@ func (p *Proposer) onHi(now Time, m *Message, out *Outbox) {
 type reportedGap struct {
 	instance Instance
 	since    Time // of the first report; 0: none
+	retried  bool // phase 1 was restarted for it
+
+	vouchUntil Time // until then heartbeats tell the learner what is chosen
+}
+
+// vouchLeases is how long heartbeats take the place of votes that cannot reach a learner.
+const vouchLeases = 4
+
+// note records a report, and reports whether the votes cannot reach the learner: a new ballot has
+// not helped, or it is stuck again as soon as the heartbeats no longer do.
+func (g *reportedGap) note(now Time, i Instance, lease Time) bool {
+	if g.since == 0 || g.instance != i {
+		*g = reportedGap{instance: i, since: now, vouchUntil: g.vouchUntil}
+	}
+	wasHelped := g.vouchUntil != 0 && now < g.vouchUntil+lease
+	return g.retried || wasHelped
 }
 
 // onGap restarts phase 1 for a learner that cannot learn a chosen instance, because an acceptor
@@ -69,8 +85,10 @@ func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
 		return
 	}
 	g := &p.gaps[m.From]
-	if g.since == 0 || g.instance != m.Instance {
-		*g = reportedGap{m.Instance, now}
+	if g.note(now, m.Instance, p.cfg.Lease) && now >= g.vouchUntil {
+		g.vouchUntil = now + vouchLeases*p.cfg.Lease
+		p.heartbeats.BeatNow(now)
+		return
 	}
 	l := p.group.Link(m.From)
 	costly := l.Window > 0 &&
@@ -92,6 +110,7 @@ func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
 	}
 	if p.prepare(now, election.Reason{Cause: outbox.CauseGap, Node: m.From}, out) {
 		p.gapAt = now + p.group.RecoveryTimeout()
+		g.retried = true
 	}
 }
 

@@ -102,6 +102,12 @@ var shrunkHistories = []struct {
 		{verb: startProcess, at: 1},
 		{verb: moveName, at: 2, member: 3},
 		{verb: keepQuiet}}},
+	{"learners that hear the leader, and too few votes", 658, []step{
+		{verb: handOver, member: 4},
+		{afterMs: 2000, verb: cutOneWay, at: 3, to: 0},
+		{verb: cutOneWay, at: 2, to: 3},
+		{verb: cutOneWay, at: 1, to: 4},
+		{afterMs: 5000, verb: keepQuiet}}},
 	{"such a backup after futile elections", 368, []step{
 		{verb: stopProcess, at: 0},
 		{afterMs: 8000, verb: killProcess, at: 1},
