@@ -85,7 +85,7 @@ func (p *Proposer) onGap(now Time, m *Message, out *Outbox) {
 		return
 	}
 	g := &p.gaps[m.From]
-	if g.note(now, m.Instance, p.cfg.Lease) && now >= g.vouchUntil {
+	if g.note(now, m.Instance, p.cfg.Lease) && now >= max(g.vouchUntil, p.gapAt) {
 		g.vouchUntil = now + vouchLeases*p.cfg.Lease
 		p.heartbeats.BeatNow(now)
 		return
