@@ -70,6 +70,9 @@ func (s *localSite) bootstrap(waits string, last func() *systemtest.Process) *sy
 		s.t.Fatal(command.Output())
 	}
 	s.says("admin bootstrap --id 2", "exists already: nothing was changed")
+	if out := s.says("admin bootstrap", "several nodes run"); strings.Count(out, "program") != 1 {
+		s.t.Errorf("the nodes are not listed once:\n%s", out)
+	}
 	return node
 }
 

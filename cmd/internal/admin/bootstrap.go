@@ -48,13 +48,15 @@ with --no-bootstrap takes part in no new cluster.`,
 // askFirst finds the node, and returns its first answer.
 func askFirst(f *finder, args []string) (socket string, b control.Bootstrap, err error) {
 	for end := time.Now().Add(startGrace); ; time.Sleep(bootstrapPoll) {
+		isLast := time.Now().After(end)
+		f.quiet = !isLast
 		var sockets []string
 		sockets, err = f.sockets(args)
 		if err == nil {
 			socket = sockets[0]
 			b, err = askBootstrap(socket)
 		}
-		if err == nil || time.Now().After(end) {
+		if err == nil || isLast {
 			return socket, b, err
 		}
 	}

@@ -36,6 +36,7 @@ is not found: name it.`
 type finder struct {
 	id      uint16
 	command *cobra.Command
+	quiet   bool // it lists no nodes, since the caller will try again
 }
 
 // addFinder adds --id to a command.
@@ -194,13 +195,9 @@ func (f *finder) choose(all []localNode) ([]string, error) {
 	if len(chosen) == 1 {
 		return []string{chosen[0].path}, nil
 	}
-	w := tabwriter.NewWriter(stderr, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "socket\tprogram\tnode\tcluster")
-	for _, n := range all {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", n.path, cmp.Or(n.program, "-"),
-			cmp.Or(strings.Join(n.ids, ","), "-"), n.cluster)
+	if !f.quiet {
+		listNodes(all)
 	}
-	w.Flush()
 	advice := "name one of these sockets"
 	if haveOwnIDs(all) {
 		advice = "choose one with --id, or name its socket"
@@ -212,6 +209,16 @@ func (f *finder) choose(all []localNode) ([]string, error) {
 		return nil, fmt.Errorf("--id %d: no such node runs on this machine: %s", f.id, advice)
 	}
 	return nil, fmt.Errorf("--id %d: several nodes have that id: name a socket instead", f.id)
+}
+
+func listNodes(all []localNode) {
+	w := tabwriter.NewWriter(stderr, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "socket\tprogram\tnode\tcluster")
+	for _, n := range all {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", n.path, cmp.Or(n.program, "-"),
+			cmp.Or(strings.Join(n.ids, ","), "-"), n.cluster)
+	}
+	w.Flush()
 }
 
 // haveOwnIDs reports whether each process has an id that no other one has.
