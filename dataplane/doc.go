@@ -1,9 +1,9 @@
 // Package dataplane runs tasks on polling threads and moves bursts of frames in and out of them.
 //
 // A Port is one queue of a NIC, or a stand-in for one. The packages below this one open ports:
-// afxdp (AF_XDP sockets), udp (the kernel's sockets), mem (rings between two loops) and simwire (a
-// simulated network). A Loop calls one Task over and over on one thread. The task is the protocol;
-// this package knows nothing of it.
+// afxdp (AF_XDP sockets), udp (the kernel's sockets) and mem (rings between two loops). A Loop
+// calls one Task over and over on one thread. The task is the protocol; this package knows nothing
+// of it.
 //
 // The life of a frame, within one cycle of the task:
 //

@@ -1,10 +1,12 @@
-// Package cluster reads and writes the file that configures a cluster.
+// Package cluster describes a cluster: its nodes and its settings.
 //
-// The life of a configuration:
+// Most programs only call [FromPeers] with the same list on every machine, and pass the result to
+// package replica. Other clusters have a file.
+//
+// The life of a file:
 //
 //  1. New generates a cluster id, the operator adds nodes, and Encode writes cluster.toml. All
-//     machines get the same file. Or each machine calls FromPeers, and node.Found completes the
-//     result.
+//     machines get the same file.
 //  2. Load reads and validates it. An error is one line with the file, the line number, and what to
 //     write instead.
 //  3. A command applies its flags and calls Validate again. Errors still have line numbers.

@@ -108,8 +108,8 @@ type Message struct {
 	High     Instance // the sender's high watermark: its next instance
 	Promised Ballot   // the acceptor's promised ballot; Promise: ballot of the clock in Age
 	Client   ClientID
-	// Sequence is the sequence of a value of Client. For other kinds see NextSequence, WALPosition,
-	// LevelInForce, SnapshotOffset, PathProbe and PieceOf.
+	// Sequence is the sequence of a value of Client. For other kinds see WIRE.md, and in package
+	// wire NextSequence, WALPosition, LevelInForce, SnapshotOffset, PathProbe and PieceOf.
 	Sequence uint64
 
 	Sent     Time   // send time of a Heartbeat or Probe on its sender's clock; the answer echoes it
@@ -117,8 +117,8 @@ type Message struct {
 	Question uint32 // a challenge in an OK, which the next lease request echoes; 0: none
 	LeaseMs  uint32 // Hi: requested length of the lease
 
-	// Token depends on the kind: see OpenToken, AcceptorIdentity, Recaller, SupportedLevel, ReadID
-	// and SnapshotID.
+	// Token depends on the kind: see WIRE.md, and in package wire OpenToken, AcceptorIdentity,
+	// Recaller, SupportedLevel, ReadID and SnapshotID.
 	Token uint64
 }
 
