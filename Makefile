@@ -125,7 +125,7 @@ sim: $(BINARY) ## simulate SEEDS (2000) clusters from seed FIRST (1) on, under e
 # end of a time as the failure "context deadline exceeded".
 .PHONY: fuzz
 fuzz: ## run each fuzz target for FUZZTIME: a count of inputs (20000x), or a time
-	@grep -rEo --include='*_test.go' '^func Fuzz[A-Za-z0-9_]+' cmd dataplane paxos tools | sort | \
+	@grep -rEo --include='*_test.go' '^func Fuzz[A-Za-z0-9_]+' cmd dataplane internal paxos tools | sort | \
 	while IFS=: read -r file target; do \
 		target="$${target#func }"; folder="$$(dirname "$$file")"; \
 		echo "== $$target in $$folder for $(FUZZTIME)"; \
