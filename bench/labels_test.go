@@ -10,8 +10,8 @@ import (
 )
 
 func TestLabelsComeFromTheNodes(t *testing.T) {
-	server := loopsurvey.Setup{Batch: "off", Storage: "wal", Key: loopsurvey.KeyEncrypts, Idle: "spin",
-		Mode: "copy", Multicast: "on", Nice: 5, LeaderTimeoutNs: 3e6}
+	server := loopsurvey.Setup{Batch: "off", Storage: "wal", Key: loopsurvey.KeyEncrypts,
+		Idle: "spin", Mode: "copy", Multicast: "on", Nice: 5, LeaderTimeoutNs: 3e6}
 	client := loopsurvey.Setup{Batch: "instance", Key: loopsurvey.KeyEncrypts, Idle: "block"}
 	own := Report{Batch: "instance", Storage: "memory", Idle: "block", Mode: "zerocopy"}
 	r := own

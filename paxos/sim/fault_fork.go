@@ -115,7 +115,9 @@ func (left *leftover) rewriteJournal(id uint16, at paxos.Instance, r *random) (b
 	add := func(v *paxos.Value) {
 		var batch []byte
 		if v != nil {
-			v.Client, v.Node, v.Data = forkClient, paxos.NodeID(id), make([]byte, wire.TokenSize)
+			v.Client = forkClient
+			v.Node = paxos.NodeID(id)
+			v.Data = make([]byte, wire.TokenSize)
 			batch = make([]byte, paxos.ValueOverhead+len(v.Data))
 			paxos.PutValue(batch, 0, v)
 		}

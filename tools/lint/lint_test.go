@@ -72,14 +72,16 @@ var ruleTests = []struct {
 		"paxos/node/a.go": "package node\n\nimport _ \"time\"\n",
 
 		"paxos/internal/core/wire/a.go": "package wire\n\nimport _ \"os\"\n",
-		"paxos/internal/core/new/a.go":  "package new\n\nimport _ \"wirepaxos/paxos/internal/shell/b\"\n",
-		"paxos/internal/shell/b/a.go":   "package b\n\nimport _ \"os\"\n",
+		"paxos/internal/core/new/a.go": "package new\n\n" +
+			"import _ \"wirepaxos/paxos/internal/shell/b\"\n",
+		"paxos/internal/shell/b/a.go": "package b\n\nimport _ \"os\"\n",
 	}, []string{
 		"paxos/a.go:3: imports sync/atomic: the protocol is pure, time and seed are its arguments",
 		"paxos/a.go:4: imports net: the protocol is pure, time and seed are its arguments",
 		"paxos/internal/core/new/a.go:3: imports wirepaxos/paxos/internal/shell/b: the protocol " +
 			"is pure, time and seed are its arguments",
-		"paxos/internal/core/wire/a.go:3: imports os: the protocol is pure, time and seed are its arguments",
+		"paxos/internal/core/wire/a.go:3: imports os: the protocol is pure, " +
+			"time and seed are its arguments",
 	}},
 	{"simulated code has no clock", map[string]string{
 		"paxos/node/a.go":       "package node\n\nvar a = dataplane.Now\nvar b = time.Second\n",

@@ -49,7 +49,8 @@ func TestFlagsFromTheEnvironment(t *testing.T) {
 		variables  vars
 		args, want string
 	}{
-		{"read", vars{"X_STATE_DIR": "/a b", "X_NO_SYNC": "true"}, "", "no-sync=true state-dir=/a b"},
+		{"read", vars{"X_STATE_DIR": "/a b", "X_NO_SYNC": "true"}, "",
+			"no-sync=true state-dir=/a b"},
 		{"the command line wins", vars{"X_PORT": "1"}, "--port 2", "port=2"},
 		{"also over the other of two", vars{"X_PEERS": "a"}, "--config b", "config=b"},
 		{"peers win over a file", vars{"X_PEERS": "a", "X_CONFIG": "b"}, "", "peers=a"},

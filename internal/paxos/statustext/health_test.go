@@ -17,7 +17,8 @@ func TestPrintHealth(t *testing.T) {
 				Members: []control.MemberHealth{{ID: 1, Local: true, Role: role,
 					Version: "v1.0.0-dev+20260101000000.0123456789ab.dirty"}}}}}
 	}
-	well, dead := status(1, control.Well, "leader"), control.ProcessAnswer{Error: "a.sock: starting: it waits"}
+	well := status(1, control.Well, "leader")
+	dead := control.ProcessAnswer{Error: "a.sock: starting: it waits"}
 	for _, c := range []struct {
 		answers []control.ProcessAnswer
 		want    control.Verdict
@@ -25,13 +26,20 @@ func TestPrintHealth(t *testing.T) {
 	}{
 		{[]control.ProcessAnswer{well}, control.Well, " v1.0.0-dev+0123456\n"},
 		{[]control.ProcessAnswer{well, well}, control.Well, "\n- own\n"},
-		{[]control.ProcessAnswer{well, status(1, control.Degraded, "voter")}, control.Degraded, "address"},
-		{[]control.ProcessAnswer{status(1, control.Well, "voter", "loading")}, control.Degraded, "degraded: "},
-		{[]control.ProcessAnswer{status(1, control.Well, "spare", "no vote")}, control.Well, "well: "},
-		{[]control.ProcessAnswer{status(1, control.Well, "spare")}, control.Well, "`admin members add 1` makes it a voter"},
-		{[]control.ProcessAnswer{dead, well}, control.Unknown, "unknown: the node is starting: it waits\n"},
-		{[]control.ProcessAnswer{dead, well, status(2, control.Down, "voter")}, control.Down, "group 2\ndown: "},
-		{[]control.ProcessAnswer{{Status: &control.Status{}}}, control.Unknown, "of a release without verdicts"},
+		{[]control.ProcessAnswer{well, status(1, control.Degraded, "voter")},
+			control.Degraded, "address"},
+		{[]control.ProcessAnswer{status(1, control.Well, "voter", "loading")},
+			control.Degraded, "degraded: "},
+		{[]control.ProcessAnswer{status(1, control.Well, "spare", "no vote")},
+			control.Well, "well: "},
+		{[]control.ProcessAnswer{status(1, control.Well, "spare")},
+			control.Well, "`admin members add 1` makes it a voter"},
+		{[]control.ProcessAnswer{dead, well},
+			control.Unknown, "unknown: the node is starting: it waits\n"},
+		{[]control.ProcessAnswer{dead, well, status(2, control.Down, "voter")},
+			control.Down, "group 2\ndown: "},
+		{[]control.ProcessAnswer{{Status: &control.Status{}}},
+			control.Unknown, "of a release without verdicts"},
 	} {
 		var answers []control.ProcessAnswer
 		text, err := json.Marshal(c.answers)

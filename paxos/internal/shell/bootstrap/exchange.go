@@ -114,7 +114,8 @@ func (r *Run) handle(now paxos.Time, f *dataplane.Frame) error {
 	translated := r.translatedSender(f, h)
 	if r.guard == nil && f.Peer == r.unknown && translated < 0 {
 		from := r.roamer.Source(f)
-		mayClaim := fromMember || unlisted && h.Answer && h.Index == Unlisted
+		answersAskingBack := unlisted && h.Answer && h.Index == Unlisted
+		mayClaim := fromMember || answersAskingBack
 		if from.IP.IsValid() && (!mayClaim || IsPublic(from)) {
 			drop = cmp.Or(drop, wire.DropSource)
 		}

@@ -62,7 +62,9 @@ func (s *State) Objection(f *cluster.File, n cluster.Node) (string, error) {
 		return "", err
 	}
 	held, err := identities(s.disk, s.dir)
-	holdsOwn := n.Identity != 0 && held[n.Identity] || !f.NamesIdentities() && len(held) > 0
+	holdsListed := n.Identity != 0 && held[n.Identity]
+	holdsUnlisted := !f.NamesIdentities() && len(held) > 0
+	holdsOwn := holdsListed || holdsUnlisted
 	if err != nil && !holdsOwn && !n.Spare && !marked { // else the files of others do not matter
 		return "", err
 	}
@@ -83,24 +85,24 @@ func (s *State) Objection(f *cluster.File, n cluster.Node) (string, error) {
 		return fmt.Sprintf("%s calls it a spare: `wirepaxos admin members add %d` lets it "+
 			"in; if it voted before this restart, it rejoins automatically", f.Name, n.ID), nil
 	case marked:
-		return fmt.Sprintf("it has run before (%s), and its promises were in memory, or their log is "+
-			"lost: %s", s.markerPath(), back), nil
+		return fmt.Sprintf("it has run before (%s), and its promises were in memory, or their "+
+			"log is lost: %s", s.markerPath(), back), nil
 	case holdsOwn:
 		return "", nil
 	case f.Bootstraps():
 		return fmt.Sprintf("%s is not the state directory with which node %d bootstrapped the "+
 			"cluster: if that is lost, %s", s.dir, n.ID, back), nil
 	case !f.NamesIdentities():
-		return fmt.Sprintf("%s has no identity: mount its disk; or, if this cluster has never run, %s",
-			s.dir, initialise), nil
+		return fmt.Sprintf("%s has no identity: mount its disk; or, if this cluster has "+
+			"never run, %s", s.dir, initialise), nil
 	case n.Identity == 0:
 		return fmt.Sprintf("%s names no identity for node %d: %s, write the line that it prints "+
 			"under that [[node]], and start all machines with the new file", f.Name, n.ID,
 			initialise), nil
 	}
 	if dir := cluster.LocalState(f.Name); holds(s.disk, dir, n.Identity) {
-		return fmt.Sprintf("%s does not hold its identity, and %s does: start it with --state-dir %s",
-			s.dir, dir, dir), nil
+		return fmt.Sprintf("%s does not hold its identity, and %s does: start it with "+
+			"--state-dir %s", s.dir, dir, dir), nil
 	}
 	return fmt.Sprintf("%s does not hold identity 0x%016x, which %s names for node %d: "+
 		"mount the disk that does, or name its directory with --state-dir. "+
@@ -129,9 +131,9 @@ func MissingIdentity(f *cluster.File, dir string, n cluster.Node) string {
 	s := NewState(statefile.HostDisk{}, dir, f.Cluster, f.Group, n.ID)
 	names, err := s.disk.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Sprintf("mount the disk, or name the directory with --state-dir; if this cluster "+
-			"has never run, run `wirepaxos acceptor init --state-dir %s`, and write the line that it "+
-			"prints into %s", dir, f.Name)
+		return fmt.Sprintf("mount the disk, or name the directory with --state-dir; if this "+
+			"cluster has never run, run `wirepaxos acceptor init --state-dir %s`, and write the "+
+			"line that it prints into %s", dir, f.Name)
 	}
 	marked, _ := s.Marked() // Objection returns the error
 	if marked || s.Lost() || slices.ContainsFunc(names, s.isLog) {

@@ -16,7 +16,8 @@ import (
 // byRole has the acceptors 1 to 3.
 const byRole = `cluster = "0x0000000000000001"
 transport = "mem"
-node = [{id = 1, roles = ["replica"]}, {id = 2, roles = ["acceptor"]}, {id = 3, roles = ["acceptor"]}]`
+node = [{id = 1, roles = ["replica"]}, {id = 2, roles = ["acceptor"]}, ` +
+	`{id = 3, roles = ["acceptor"]}]`
 
 func parsed(t *testing.T, name, text string) *cluster.File {
 	t.Helper()
