@@ -50,9 +50,9 @@ type EmittingDiskMachine interface {
 // Emitter takes the events of a state machine. Command and Tick have one, which is valid until
 // Apply or Expire returns. A nil Emitter drops all events.
 type Emitter struct {
-	count  uint64
-	drops  bool                             // see withholdsEvents
-	record func(index uint64, event []byte) // may be nil
+	count   uint64
+	refuses bool                             // see withholdsEvents
+	record  func(index uint64, event []byte) // may be nil
 
 	ring     *delivery.EventWriter // may be nil
 	instance paxos.Instance
@@ -67,13 +67,18 @@ func NewEmitter(emitted uint64, record func(index uint64, event []byte)) *Emitte
 }
 
 // Emit publishes a copy of an event. Every replica must emit the same events in the same order. It
-// fails only if the event has more than MaxEvent bytes. It neither allocates nor waits.
+// neither allocates nor waits. It fails if the event has more than MaxEvent bytes, and with
+// errors.ErrUnsupported until an upgraded cluster has reached library level 9. All replicas get the
+// same error.
 func (e *Emitter) Emit(event []byte) error {
 	if len(event) > MaxEvent {
 		return errLongEvent
 	}
-	if e == nil || e.drops {
+	if e == nil {
 		return nil
+	}
+	if e.refuses {
+		return errWithheld
 	}
 	if e.record != nil {
 		e.record(e.count, append([]byte{}, event...))
@@ -97,7 +102,7 @@ func (e *Emitter) Emitted() uint64 {
 	return e.count
 }
 
-// withholdsEvents reports whether events are dropped at a level, since some replica may not count
+// withholdsEvents reports whether events are refused at a level, since some replica may not count
 // them. Level 0 is that of a new cluster, whose first commands may precede its first upgrade.
 func withholdsEvents(l paxos.Level) bool { return l.Library != 0 && l.Library < wire.LevelEvents }
 
@@ -209,8 +214,8 @@ func (e *events) nameHistory() {
 // events, the others forget those of level 0.
 func (a *applier) beginEvents() {
 	e := &a.events
-	e.instance, e.drops = a.metadata.instance, withholdsEvents(a.metadata.level)
-	if e.drops && e.count > 0 && !a.mayBeAhead() {
+	e.instance, e.refuses = a.metadata.instance, withholdsEvents(a.metadata.level)
+	if e.refuses && e.count > 0 && !a.mayBeAhead() {
 		e.count = 0
 		e.discard()
 	}

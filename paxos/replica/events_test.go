@@ -322,6 +322,31 @@ func TestEventsNeedTheirLevel(t *testing.T) {
 	}
 }
 
+// No event vanishes without an error.
+func TestEmitFailsBelowItsLevel(t *testing.T) {
+	for level, want := range map[uint32]error{0: nil, wire.LevelEvents - 1: errors.ErrUnsupported,
+		wire.LevelEvents: nil} {
+		m := &checkingEmitter{}
+		newCallee(m).applyAt(level, "")
+		if m.applied != 1 || !errors.Is(m.err, want) {
+			t.Errorf("level %d: %d commands, and the error %v; want %v", level, m.applied, m.err,
+				want)
+		}
+	}
+}
+
+type checkingEmitter struct {
+	counter
+	applied int
+	err     error
+}
+
+func (m *checkingEmitter) Apply(c Command) []byte {
+	m.applied++
+	m.err = c.Emit(nil)
+	return nil
+}
+
 func TestExpireEmits(t *testing.T) {
 	c := newCallee(&ringing{})
 	c.applier.openDeadlines()
