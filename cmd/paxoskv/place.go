@@ -42,7 +42,7 @@ func (p *placeFlags) add(c *cobra.Command) {
 func (p *placeFlags) load(c *cobra.Command, o *server.Options) error {
 	f, err := p.source.Load(o.Warn)
 	if err == nil {
-		err = f.CheckDurable()
+		err = errors.Join(f.CheckDurable(), peers.CheckStateDir(c, f, o.StateDir))
 	}
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 
 	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/internal/gctune"
+	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/cmd/internal/sockets"
 	"wirepaxos/internal/logs"
 	"wirepaxos/paxos/cluster"
@@ -194,6 +195,9 @@ func (o *nodeFlags) prepare(role cluster.Roles) (files []*cluster.File, ids []ui
 	f, err := o.load()
 	if err == nil && o.experiment {
 		err = o.openExperiment(f)
+	}
+	if err == nil && role != cluster.Client {
+		err = peers.CheckStateDir(o.command, f, o.state)
 	}
 	if err != nil {
 		return nil, nil, err

@@ -3,9 +3,6 @@
 package peers
 
 import (
-	"os"
-	"path/filepath"
-
 	"github.com/spf13/cobra"
 
 	"wirepaxos/paxos/cluster"
@@ -96,28 +93,4 @@ func (o *Flags) allSettings() []string {
 		return o.settings
 	}
 	return append([]string{"storage=" + o.storage}, o.settings...)
-}
-
-// StateDir returns the state directory of a self-bootstrapping cluster. dir is the value of
-// --state-dir. Only root can create the default, so other users fall back to ~/.local/state if it
-// is missing. An existing fallback directory wins, so that installing a package cannot hide it.
-func StateDir(c *cobra.Command, dir string) string {
-	home, err := os.UserHomeDir()
-	if c.Flags().Changed("state-dir") || os.Geteuid() == 0 || err != nil {
-		return dir
-	}
-	return userStateDir(home, dir)
-}
-
-func userStateDir(home, dir string) string {
-	own := filepath.Join(home, ".local", "state", filepath.Base(dir))
-	if exists(dir) && !exists(own) {
-		return dir
-	}
-	return own
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }
