@@ -31,10 +31,11 @@ const (
 // running ends when a daemon does.
 var running, abort = context.WithCancelCause(context.Background())
 
-// startKubernetes returns when the node is ready, and has DNS, images and volumes.
+// startKubernetes returns when the node is ready, and has DNS, a registry, images and volumes.
 func startKubernetes() error {
 	say("starting Kubernetes %s", version)
-	err := errors.Join(os.CopyFS("/run", config), writeCredentials(), writeVolumes(), startDNS())
+	err := errors.Join(os.CopyFS("/run", config), writeCredentials(), writeVolumes(), startDNS(),
+		startRegistry())
 	if err != nil {
 		return err
 	}
@@ -58,7 +59,7 @@ func startKubernetes() error {
 	go daemon("kubelet --config /run/config/kubelet.yaml --node-ip " + nodeIP + kubeconfig)
 	go daemon("kube-proxy --config /run/config/proxy.yaml")
 	return run("ctr -n k8s.io images import /run/scratch/pause.tar",
-		"ctr -n k8s.io images import /run/scratch/wirepaxos.tar",
+		"ctr -n k8s.io images import out/image/wirepaxos.tar",
 		"kubectl apply --server-side -f /run/config/objects.yaml -f /run/volumes.yaml",
 		"kubectl wait --timeout 1h --for create serviceaccount/default",
 		"kubectl wait --timeout 1h --for create node/node1",

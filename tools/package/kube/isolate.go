@@ -27,7 +27,7 @@ func isolate() error {
 	m.mount("proc", "/proc", "proc", 0, "")
 	// Pods stay in the cgroups of this process.
 	trees := map[string]int{"/sys/fs/cgroup": m.clone("/sys/fs/cgroup", unix.MOUNT_ATTR_RDONLY)}
-	for _, name := range []string{"conda", "debian", "source", "scratch"} {
+	for _, name := range []string{"conda", "debian", "skopeo", "source", "scratch"} {
 		trees["/run/"+name] = m.clone(name, 0)
 	}
 	trees["/var/log"] = m.clone("logs", 0)
@@ -41,6 +41,9 @@ func isolate() error {
 	m.write("/run/etc/resolv.conf", "nameserver "+nodeIP)
 	m.write("/run/etc/hosts", "127.0.0.1 localhost\n"+nodeIP+" node1")
 	m.write("/run/etc/machine-id", "0123456789abcdef0123456789abcdef")
+	m.write("/run/etc/containers/policy.json", `{"default": [{"type": "insecureAcceptAnything"}]}`)
+	m.write("/run/etc/containers/registries.conf",
+		fmt.Sprintf("[[registry]]\nlocation = %q\ninsecure = true", registryAddress))
 	m.mount("overlay", "/etc", "overlay", 0, "lowerdir=/run/etc:/etc")
 	m.mount("overlay", "/usr", "overlay", 0, "lowerdir=/run/debian/usr:/usr")
 	for name, value := range kubeletSysctls {
@@ -52,6 +55,9 @@ func isolate() error {
 	for _, name := range []string{"iptables", "iptables-save", "iptables-restore"} {
 		m.write("/run/bin/"+name, "#!/bin/sh\nexec xtables-nft-multi "+name+` "$@"`)
 	}
+	m.write("/run/bin/skopeo", `#!/bin/sh
+export LD_LIBRARY_PATH=$(printf %s: /run/skopeo/lib/*-gnu /run/skopeo/usr/lib/*-gnu)/usr/lib
+exec /run/skopeo/usr/bin/skopeo --tmpdir /run/scratch "$@"`)
 	m.mount("", "/", "", unix.MS_REC|unix.MS_SHARED, "") // propagate to pods, not to the host
 	if errors.Is(m.err, os.ErrPermission) || errors.Is(m.err, unix.ENODEV) {
 		return fmt.Errorf("%w: %w", errCannot, m.err)
@@ -59,7 +65,7 @@ func isolate() error {
 	if m.err != nil {
 		return m.err
 	}
-	return errors.Join(unix.Sethostname([]byte("node1")), os.Chdir("/run/source/tools/package"),
+	return errors.Join(unix.Sethostname([]byte("node1")), os.Chdir("/run/source"),
 		addBridge())
 }
 

@@ -2,7 +2,8 @@
 //
 // It fetches the programs into a cache folder, builds the image, and runs itself again in new
 // network, mount, PID, UTS and IPC namespaces. There it starts Kubernetes and takes the chart
-// through the steps of steps.go. Arguments name a command to run in their place, such as bash.
+// through the steps of steps.go, which include the commands of docs/kubernetes.md. Arguments name a
+// command to run in their place, such as bash.
 //
 // The cluster has no uplink, and changes no sysctl or cgroup of the machine. Its processes, mounts
 // and links end with the PID namespace. On a machine that cannot run it, kube prints "skipped: "

@@ -19,7 +19,7 @@ const (
 	catatonit = "usr/bin/catatonit" // a static init, and the pause container
 )
 
-// prepare puts the images into work, and links to all else that the namespaces need.
+// prepare builds the images, and puts links to all that the namespaces need into work.
 func prepare(ctx context.Context, root, work, logs string) error {
 	conda, err := cached(ctx, "kubernetes-"+version, "bin/kubelet", fetchKubernetes)
 	if err != nil {
@@ -29,23 +29,44 @@ func prepare(ctx context.Context, root, work, logs string) error {
 	if err != nil {
 		return err
 	}
+	skopeo, err := debian.Program(ctx, "skopeo", say)
+	if err != nil {
+		return err
+	}
+	err = buildImage(ctx, root)
+	if err != nil {
+		return err
+	}
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
 	pause, err := os.ReadFile(filepath.Join(packages, catatonit))
 	for name, target := range map[string]string{"conda": conda, "debian": packages, "source": root,
-		"logs": logs, "scratch": work, insideName: self} {
+		"skopeo": skopeo.Path(), "logs": logs, "scratch": work, insideName: self} {
 		err = errors.Join(err, os.Symlink(target, filepath.Join(work, name)))
 	}
 	tree := filepath.Join(work, "pause")
-	say("building the image")
 	return errors.Join(err, os.RemoveAll(logs), os.MkdirAll(logs, 0o755),
 		write(filepath.Join(tree, catatonit), string(pause)),
 		image.Write(tree+".tar", "localhost/pause:1", map[string]string{runtime.GOARCH: tree},
-			"/"+catatonit, "-P"),
-		image.Programs(ctx, root, "localhost/wirepaxos:devel",
-			filepath.Join(work, "wirepaxos.tar"), runtime.GOARCH))
+			"/"+catatonit, "-P"))
+}
+
+// buildImage runs the guide's first command. It needs Go, which the namespaces lack.
+func buildImage(ctx context.Context, root string) error {
+	g, err := readGuide(root)
+	if err != nil {
+		return err
+	}
+	say("%s", g.build)
+	cmd := exec.CommandContext(ctx, "sh", "-c", g.build)
+	cmd.Dir = root
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%s: %w\n%s", g.build, err, out)
+	}
+	return nil
 }
 
 // cached returns a folder of the cache. If program is missing from that folder or does not run,

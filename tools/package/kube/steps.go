@@ -22,6 +22,7 @@ const (
 	objects  = api + "/api/v1/namespaces/default/"
 	rollout  = "kubectl rollout status statefulset/kv-paxoskv"
 	admin    = "kubectl exec kv-paxoskv-0 -- paxoskv admin "
+	chart    = "tools/package/chart"
 	clock    = "15:04:05.000"
 	pauseAim = 100 * time.Millisecond
 )
@@ -32,19 +33,26 @@ var (
 	allPods = []string{"kv-paxoskv-0", "kv-paxoskv-1", "kv-paxoskv-2", "kv-paxoskv-3",
 		"kv-paxoskv-4"}
 	// The pods fit on a small machine, and a rollout waits no longer than this DNS needs.
-	release = fmt.Sprintf(" kv ./chart --set stopDelaySeconds=%d,resources.requests.memory=64Mi",
-		dnsSeconds)
+	settings = fmt.Sprintf(" --set stopDelaySeconds=%d,resources.requests.memory=64Mi", dnsSeconds)
+	// This release takes the image that was loaded into the node.
+	release = " kv " + chart + settings
 )
 
 // trial is a release of the chart under clients.
 type trial struct {
 	clients
+	guide     *guide
 	addresses map[string]string // by pod
 }
 
 func runSteps() error {
-	t := &trial{clients: clients{answered: map[string]int64{}}, addresses: map[string]string{}}
-	for _, part := range []func() error{t.install, t.restarts, loseAllVolumes, applyRendered,
+	g, err := readGuide(".")
+	if err != nil {
+		return err
+	}
+	t := &trial{clients: clients{answered: map[string]int64{}}, guide: g,
+		addresses: map[string]string{}}
+	for _, part := range []func() error{t.install, t.restarts, loseAllVolumes, t.applyRendered,
 		t.installAFXDP} {
 		err := part()
 		if err != nil {
@@ -62,13 +70,24 @@ func (t *trial) install() error {
 	if err == nil || !strings.Contains(err.Error(), `violates PodSecurity "restricted`) {
 		return fmt.Errorf("the namespace does not enforce Pod Security: %v", err)
 	}
-	say(`helm install, under Pod Security "restricted"`)
-	err = run("helm install"+release, "kubectl get configmap kv-paxoskv-founded")
-	if err == nil { // read the password only once, so that a step that changes the Secret fails
-		t.password, err = output(
-			"kubectl get secret kv-paxoskv -o go-template={{.data.password|base64decode}}")
+	say(`helm install from a registry, under Pod Security "restricted"`)
+	err = run(t.guide.push, t.guide.install+settings, "kubectl get configmap kv-paxoskv-founded")
+	if err != nil {
+		return err
 	}
-	return err
+	// Read the password only once, so that a step that changes the Secret fails.
+	t.password, err = output(
+		"kubectl get secret kv-paxoskv -o go-template={{.data.password|base64decode}}")
+	if err != nil {
+		return err
+	}
+	return eventually(func() error {
+		status, err := output(t.guide.status)
+		if err == nil && !strings.HasPrefix(status, "well: ") {
+			err = fmt.Errorf("the new store is not well:\n%s", status)
+		}
+		return err
+	})
 }
 
 // restarts runs the steps that the store must outlast. Each returns the pods that it replaces.
@@ -96,9 +115,9 @@ func (t *trial) restarts() error {
 		{"rollout restart", true, restartAll},
 		{"delete one volume", false, deleteVolume},
 		{"helm upgrade", true, t.upgrade},
-		{"grow to five", false, grow},
-		{"shrink to three", false, shrink},
-		{"grow over kept volumes", false, grow},
+		{"grow to five", false, t.grow},
+		{"shrink to three", false, t.shrink},
+		{"grow over kept volumes", false, t.grow},
 	} {
 		seen, err := t.step(step.do)
 		if err != nil {
@@ -261,24 +280,21 @@ func (t *trial) upgrade() ([]string, error) {
 	return pods, err
 }
 
-func grow() ([]string, error) { return allPods[3:], scale(5) }
+func (t *trial) grow() ([]string, error) { return allPods[3:], scale(5, t.guide.grow) }
 
-// shrink follows the chart's README. It keeps the volumes.
-func shrink() ([]string, error) {
-	err := run(admin+"members remove 5", admin+"members remove 4")
-	if err == nil {
-		err = scale(3)
-	}
+// shrink keeps the volumes.
+func (t *trial) shrink() ([]string, error) {
+	err := scale(3, t.guide.shrink...)
 	if err != nil {
 		return nil, err
 	}
 	return nil, run("kubectl wait --timeout 1h --for delete pod " + strings.Join(allPods[3:], " "))
 }
 
-// scale changes the replica count, and nothing else.
-func scale(replicas int) error {
+// scale runs lines that change the replica count, and nothing else.
+func scale(replicas int, lines ...string) error {
 	pods = allPods[:replicas]
-	err := run(fmt.Sprint("helm upgrade kv ./chart --reuse-values --set replicas=", replicas))
+	err := run(lines...)
 	if err != nil {
 		return err
 	}
@@ -324,7 +340,7 @@ func awaitWaiting() error {
 }
 
 // applyRendered founds a store without Helm's hooks, and lets it grow from one replica to three.
-func applyRendered() error {
+func (t *trial) applyRendered() error {
 	say("helm uninstall, and helm template | kubectl apply: one replica, then three")
 	err := run("helm uninstall kv", "kubectl delete pvc --all")
 	if err == nil && run("kubectl get configmap kv-paxoskv-founded") == nil {
@@ -341,7 +357,7 @@ func applyRendered() error {
 			err = run("kubectl apply -f /run/rendered.yaml")
 		}
 		if err == nil && replicas == 1 {
-			err = errors.Join(awaitWaiting(), run(admin+"bootstrap"))
+			err = errors.Join(awaitWaiting(), run(t.guide.bootstrap))
 		}
 		if err == nil {
 			err = run(rollout)
@@ -369,7 +385,7 @@ func (t *trial) installAFXDP() error {
 	err = run("kubectl delete pvc --all", "kubectl label node node1 wirepaxos/nic=true",
 		"kubectl label namespace default --overwrite pod-security.kubernetes.io/enforce=privileged",
 		"helm install"+release+",resources.requests.cpu=0,replicas=1,afxdp.macs={"+
-			nic.HardwareAddr.String()+"} -f chart/values-afxdp.yaml")
+			nic.HardwareAddr.String()+"} -f "+chart+"/values-afxdp.yaml")
 	if err != nil {
 		return err
 	}
