@@ -76,7 +76,7 @@ func Read(t testing.TB, file string, more ...string) (packets []Field) {
 	if err := os.WriteFile(script, []byte(Script), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	cmd := tshark(t, append([]string{"-X", "lua_script:" + script, "-r", file, "-T", "pdml",
+	cmd := Tshark(t, append([]string{"-X", "lua_script:" + script, "-r", file, "-T", "pdml",
 		"-o", "udp.try_heuristic_first:TRUE"}, more...)...)
 	var said bytes.Buffer
 	cmd.Stderr = &said
@@ -99,8 +99,8 @@ func Read(t testing.TB, file string, more ...string) (packets []Field) {
 	return all.Packets
 }
 
-// tshark returns a command that runs the machine's tshark, or that of Debian's package.
-func tshark(t testing.TB, args ...string) *exec.Cmd {
+// Tshark returns a command that runs the machine's tshark, or that of Debian's package.
+func Tshark(t testing.TB, args ...string) *exec.Cmd {
 	t.Helper()
 	if path, err := exec.LookPath("tshark"); err == nil {
 		return exec.CommandContext(t.Context(), path, args...)

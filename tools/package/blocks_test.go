@@ -68,47 +68,33 @@ func writeFiles(t *testing.T, page string) (script string) {
 	return script
 }
 
-// guides are the pages whose commands tests run.
+// guides are the pages whose commands tests run. The tests do what apt, sudo and systemctl would.
+// `make kube` runs the commands of kubernetes.md.
 var guides = []string{"README.md", "docs/getting-started.md", "docs/library.md", "docs/store.md",
 	"docs/cluster-files.md", "docs/operations.md", "docs/upgrading.md", "docs/RUNBOOK.md",
-	"docs/latency.md", "docs/nic.md"}
+	"docs/latency.md", "docs/nic.md", "docs/fast-path.md", "docs/events.md",
+	"docs/store-reference.md", "docs/kubernetes.md"}
 
 // An exception is a block of a guide that no test runs as printed, or only in part.
 type exception struct{ page, beginning, why string }
 
 const (
-	isOutput    = "it shows output"
-	needsNIC    = "it needs a real NIC"
-	changesHost = "it changes the machine that runs the tests"
-	needsUnits  = "it needs systemd"
-	notYet      = "no test sets up its situation from this page yet"
+	isOutput   = "it shows output"
+	needsRules = "nic steer needs a NIC with steering rules, so the tests only see it refused"
 )
 
 var exceptions = []exception{
-	{"README.md", "make demo", "it runs these tests"},
+	{"README.md", "make demo", "it runs these tests, and installs into the machine's /usr/local"},
 	{"README.md", "f, err := cluster.FromPeers", "it is an excerpt of the library's guides"},
-	{"getting-started.md", "make build", notYet},
-	{"getting-started.md", "redis-cli -p 7001", notYet},
 	{"library.md", "if command.Level >= 1", "it is an excerpt of no program"},
-	{"cluster-files.md", "sudo -u wirepaxos wirepaxos acceptor init", notYet},
 	{"operations.md", "degraded: ", isOutput},
-	{"operations.md", "systemctl enable --now wirepaxos-metrics", needsUnits},
-	{"operations.md", "wirepaxos top http://", notYet},
-	{"RUNBOOK.md", "systemctl start paxoskv@1", notYet},
-	{"RUNBOOK.md", "paxoskv admin trust-log", notYet},
-	{"RUNBOOK.md", "sudo -u wirepaxos wirepaxos cluster recover --state /var/lib/paxoskv --before",
-		"the test runs its form for a cluster file"},
-	{"RUNBOOK.md", "paxoskv admin verify --keep", notYet},
-	{"latency.md", "GOOS=linux", "it is for another operating system"},
 	{"latency.md", "load  values/s", isOutput},
-	{"nic.md", "wirepaxos nic tune eth1", needsNIC},
-	{"nic.md", "wirepaxos nic steer eth1", needsNIC},
-	{"nic.md", "[Service]", needsUnits},
-	{"nic.md", "ip link set dev eth1 mtu", notYet},
-	{"nic.md", "echo 4 > /sys/kernel/mm/hugepages", changesHost},
-	{"nic.md", "mkdir -p /etc/systemd/system", needsUnits},
-	{"nic.md", "wirepaxos nic attach", notYet},
-	{"nic.md", "wirepaxos capture", notYet},
+	{"nic.md", "wirepaxos nic tune eth1 --loop-cores", needsRules},
+	{"nic.md", "wirepaxos nic tune eth1 --queues", needsRules},
+	{"nic.md", "wirepaxos nic steer eth1", needsRules},
+	{"nic.md", "echo 4 > /sys/kernel/mm/hugepages", "no namespace has hugepages of its own"},
+	{"store-reference.md", "paxoskv serve …", "it is an excerpt of a command"},
+	{"store-reference.md", "ERR over the work budget", isOutput},
 }
 
 func (e exception) matches(b block) bool {
@@ -125,7 +111,7 @@ var namedHeading = regexp.MustCompile(`"##+ ([^"]+)"`)
 // heading, and either runs them in their order or fails if their number has changed.
 func followedHeadings(t *testing.T) map[string]bool {
 	headings := map[string]bool{}
-	for _, pattern := range []string{"*_test.go", "../../cmd/paxoskv/*_test.go"} {
+	for _, pattern := range []string{"*_test.go", "kube/guide.go", "../../cmd/paxoskv/*_test.go"} {
 		paths, err := filepath.Glob(pattern)
 		must(t, err)
 		for _, path := range paths {
@@ -150,7 +136,8 @@ func TestGuidesHaveNoUnknownBlocks(t *testing.T) {
 	}
 	for _, b := range all {
 		isFollowed := b.isIndented && followed[b.heading]
-		isRun := isFollowed || b.file != "" || b.page == "library.md"
+		isOfLibrary := b.page == "library.md" || b.page == "fast-path.md"
+		isRun := isFollowed || b.file != "" || isOfLibrary
 		if !isRun && !b.isException() {
 			t.Errorf("%v: run it in a test, or add it to the exceptions", b)
 		}

@@ -18,17 +18,18 @@ const (
 	installLines = 11 // the commands below "Installing plain replicas"
 )
 
-// do runs lines of the runbook on a machine, and does what systemd would do.
-func (m *machines) do(id int, lines ...string) {
+// do runs lines of the runbook on a machine, and does what systemd would do. It returns their
+// output.
+func (m *machines) do(id int, lines ...string) (out string) {
 	m.t.Helper()
 	for _, line := range lines {
-		line = forNode(line, id)
+		line = strings.TrimPrefix(forNode(line, id), "sudo -u wirepaxos ") // that user is root here
 		words := strings.Fields(line)
 		unit := words[len(words)-1]
 		switch {
-		case words[0] == "apt", strings.HasPrefix(unit, "wirepaxos-"): // nodes are root here
+		case words[0] == "apt", strings.HasPrefix(unit, "wirepaxos-nic"): // nodes are root here
 		case words[0] != "systemctl":
-			m.sh(id, line)
+			out += m.sh(id, line)
 		case words[1] == "disable", words[1] == "stop":
 			must(m.t, m.end(unit, syscall.SIGTERM))
 		default:
@@ -36,6 +37,7 @@ func (m *machines) do(id int, lines ...string) {
 			m.startUnit(id, unit)
 		}
 	}
+	return out
 }
 
 // install installs plain replicas on three machines, and returns the line of a client.
@@ -149,7 +151,7 @@ func TestLongTwoServicesAndAFile(t *testing.T) {
 	if err == nil || !strings.Contains(out, "queue 0") {
 		t.Errorf("a store on the queue of a node: %v\n%s", err, out)
 	}
-	lines := manualLines(t, "../../docs/nic.md", "## Two services on one NIC", 6)
+	lines := manualLines(t, nicPage, "## Two services on one NIC", 6)
 	for id := 1; id <= 3; id++ {
 		m.sh(id, "cp -a /etc/wirepaxos/cluster.key /etc/wirepaxos/paxoskv.key")
 		m.do(id, lines[1:]...) // the lab's switch steers, as a veth has no rules
@@ -164,6 +166,28 @@ func TestLongTwoServicesAndAFile(t *testing.T) {
 	if now := m.status(1, nodeSocket).Cluster; now != cluster {
 		t.Errorf("with the file node 1 is in cluster %v, not %v", now, cluster)
 	}
+}
+
+// Three replicas form a cluster from a file that names their identities, without a bootstrap.
+func TestLongFileWithIdentities(t *testing.T) {
+	tier.Long(t)
+	lines := manualLines(t, filesPage, "## A cluster file", 4)[1:]
+	m := newMachines(t, "ident", 3, netlab.HostSpec{})
+	t.Parallel()
+	m.do(1, lines[1], "wirepaxos key new /etc/wirepaxos/cluster.key")
+	file := m.sh(1, "cat /etc/wirepaxos/cluster.toml")
+	for id := 1; id <= 3; id++ {
+		identity := identityLine.FindString(m.do(id, lines[0]))
+		file = strings.Replace(file, "# identity", identity+" #", 1)
+		file = replaceOnce(t, file, fmt.Sprint("02:00:00:00:00:0", id), fmt.Sprint("MAC", id))
+	}
+	for id := 1; id <= 3; id++ {
+		m.giveKey(id)
+		m.do(id, writeFile("/etc/wirepaxos/cluster.toml", file), lines[2],
+			"echo WIREPAXOS_KEY=/etc/wirepaxos/cluster.key > /etc/wirepaxos/node-1.env",
+			"systemctl start wirepaxos@1")
+	}
+	m.vote(nodeSocket, 1, 2, 3)
 }
 
 // Machine 4 takes the name of machine 2, which needs no command, no key and no restart.

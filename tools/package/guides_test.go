@@ -16,7 +16,7 @@ func TestLongGuidesOverAFXDP(t *testing.T) {
 	tier.Long(t)
 	files := followLibrary(t, fastPathPage, 7471).files
 	service := manualLines(t, fastPathPage, "## AF_XDP and pinned cores", 4)
-	store := manualLines(t, "../../docs/store.md", "## Over AF_XDP", 2)
+	store := manualLines(t, storePage, "## Over AF_XDP", 2)
 	m := newMachines(t, "xdp", 4, netlab.HostSpec{})
 	t.Parallel()
 	m.sh(1, "wirepaxos key new cluster.key\n"+
@@ -61,45 +61,80 @@ func TestLongGuidesOverAFXDP(t *testing.T) {
 	checkAndEnd("paxoskv", "kv.sock")
 }
 
-// A store is installed, gets a new key, grows, and recovers from a lost quorum, as the manual says.
+const (
+	storePage   = "../../docs/store.md"
+	storeSocket = "/run/wirepaxos/paxoskv-1/control"
+)
+
+// share copies a file in /etc/wirepaxos from machine 1 to all others.
+func (m *machines) share(file string) {
+	for id := 2; id <= len(m.lab.Hosts()); id++ {
+		run(m.t, "cp", "-a", m.path(1, "etc/wirepaxos/"+file), m.path(id, "etc/wirepaxos"))
+	}
+}
+
+// installStore installs a store on three machines, with further lines in their settings. It returns
+// the command by which a client logs in.
+func (m *machines) installStore(settings ...string) (auth string) {
+	m.t.Helper()
+	install := manualLines(m.t, storePage, "## First install", 7)
+	m.do(1, install[:3]...)
+	m.share("paxoskv.key")
+	m.share("paxoskv.password")
+	for id := 1; id <= 3; id++ {
+		m.do(id, "echo wirepaxos:x:0:0::/:/bin/sh > /etc/passwd", writeFiles(m.t, storePage))
+		for _, line := range settings {
+			m.do(id, "echo "+line+" >> /etc/wirepaxos/paxoskv-1.env")
+		}
+		m.do(id, install[3], install[4])
+	}
+	m.insist(install[5])
+	m.shows(1, install[6], "^well: ")
+	return "AUTH " + m.sh(1, "cat /etc/wirepaxos/paxoskv.password")
+}
+
+// monitor starts the exporters of three machines, and watches them from the fourth.
+func (m *machines) monitor() {
+	m.t.Helper()
+	lines := manualLines(m.t, operationsPage, "## Monitoring", 2)
+	for id := 1; id <= 3; id++ {
+		m.do(id, fmt.Sprintf("echo LISTEN=10.0.0.%d:9464 > /etc/wirepaxos/metrics.env", id))
+		m.do(id, lines[0])
+	}
+	m.shows(4, lines[1]+" --once", `(?s)( learner .*){3}`)
+	m.says(m.start(4, "", lines[1]), " learner ")
+	for id := 1; id <= 4; id++ {
+		must(m.t, m.end(fmt.Sprint("wirepaxos@", id), syscall.SIGINT))
+	}
+}
+
+// A store is installed and monitored, gets a new key, grows, and recovers from a lost quorum, as
+// the manual says.
 func TestLongStoreManual(t *testing.T) {
 	tier.Long(t)
-	const page, socket = "../../docs/store.md", "/run/wirepaxos/paxoskv-1/control"
 	m := newMachines(t, "store", 4, netlab.HostSpec{})
 	t.Parallel()
-	share := func(file string) {
-		for id := 2; id <= 4; id++ {
-			run(t, "cp", "-a", m.path(1, "etc/wirepaxos/"+file), m.path(id, "etc/wirepaxos"))
-		}
-	}
 	each := func(lines ...string) {
 		for id := 1; id <= 3; id++ {
 			m.do(id, lines...)
 		}
 	}
-	const user = "echo wirepaxos:x:0:0::/:/bin/sh > /etc/passwd"
-	install := manualLines(t, page, "## First install", 7)
-	m.do(1, install[:3]...)
-	share("paxoskv.key")
-	share("paxoskv.password")
-	each(user, writeFiles(t, page), install[3], install[4])
-	m.insist(install[5])
-	m.shows(1, install[6], "^well: ")
-	auth := "AUTH " + m.sh(1, "cat /etc/wirepaxos/paxoskv.password")
+	auth := m.installStore()
 	m.expect(1, auth+"SET k four", "+OK")
 	m.shows(2, manualLines(t, operationsPage, "## The status", 1)[0], "^well: ")
 	m.insist(manualLines(t, operationsPage, "## Scrubbing", 1)[0])
+	m.monitor()
 
 	key := manualLines(t, operationsPage, "## A new key", 8)
 	m.do(1, key[0])
-	share("new.key")
+	m.share("new.key")
 	each(key[1:3]...)
 	each(key[3:5]...)
 	for id := 1; id <= 3; id++ {
 		m.shows(id, key[5], "may go: ")
 	}
 	each(key[6:]...)
-	share("paxoskv.key")
+	m.share("paxoskv.key")
 
 	forClient := manualLines(t, filesPage, "## Installing plain replicas", installLines)[9]
 	m.do(4, strings.Replace(forClient, "cluster.key", "paxoskv.key", 1),
@@ -108,22 +143,20 @@ func TestLongStoreManual(t *testing.T) {
 
 	grow := manualLines(t, operationsPage, "## Growing from three to five", 3)
 	settings := regexp.MustCompile(`(?m)^  PAXOSKV_.*`).FindAllString(m.insist(grow[0]), -1)
-	m.do(4, writeFiles(t, page),
+	m.do(4, writeFiles(t, storePage),
 		"echo '"+strings.Join(settings, "\n")+"' >> /etc/wirepaxos/paxoskv-1.env", grow[2])
-	m.vote(socket, 1, 2, 3, 4)
+	m.vote(storeSocket, 1, 2, 3, 4)
 
 	m.recoverStore(auth)
 }
 
 // recoverStore loses three of four machines, and follows the runbook. The key k must survive.
 func (m *machines) recoverStore(auth string) {
-	const page = "../../docs/RUNBOOK.md"
 	for id := 2; id <= 4; id++ {
 		_ = m.end(fmt.Sprint("paxoskv@", id), syscall.SIGKILL)
 		m.sh(id, "mv /var/lib/paxoskv /var/lib/lost")
 	}
-	recovery := manualLines(m.t, page, "## A lost quorum", 8)
-	recovery[2] = strings.TrimPrefix(recovery[2], "sudo -u wirepaxos ")
+	recovery := manualLines(m.t, runbookPage, "## A lost quorum", 8)
 	m.do(1, recovery[:4]...)
 	m.do(2, recovery[4], recovery[5])
 	m.shows(1, recovery[6], `\n2 .* spare +ok `)
@@ -132,11 +165,10 @@ func (m *machines) recoverStore(auth string) {
 
 	// The recovery is run once more by mistake. Then the disk of machine 3 turns up.
 	found := m.path(3, "var/lib/lost")
-	again := manualLines(m.t, page, "### If another disk turns up", 1)[0]
+	again := manualLines(m.t, runbookPage, "### If another disk turns up", 1)[0]
 	m.do(2, recovery[0])
 	m.do(1, recovery[0], recovery[2])
-	m.do(1, strings.NewReplacer("sudo -u wirepaxos ", "",
-		"--from /mnt/found", "--from "+found,
+	m.do(1, strings.NewReplacer("--from /mnt/found", "--from "+found,
 		"/mnt/found", found+" --state "+m.path(2, "var/lib/paxoskv")).Replace(again))
 	m.sh(3, "mv /var/lib/lost /var/lib/paxoskv")
 	for id := 1; id <= 3; id++ {

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,15 +20,6 @@ import (
 
 // shortRounds precedes a line of bench hosts. The machines already shorten its steps.
 const shortRounds = twoSteps + "export WIREPAXOS_ROUNDS=2 WIREPAXOS_LEADER_TIMEOUT=2s\n"
-
-func (h *sshHosts) printed(out string, patterns ...string) {
-	h.t.Helper()
-	for _, pattern := range patterns {
-		if !regexp.MustCompile(pattern).MatchString(out) {
-			h.t.Errorf("the output lacks %q:\n%s", pattern, out)
-		}
-	}
-}
 
 // sweep returns the result in a directory of the desk.
 func (h *sshHosts) sweep(dir string) *bench.Scenario {
@@ -95,6 +87,38 @@ func TestHostsWithOneCommand(t *testing.T) {
 	}
 }
 
+// The desk builds the program, and host d measures with the key in the desk's agent.
+func TestLongHostsFromAnotherSystem(t *testing.T) {
+	tier.Long(t)
+	if runtime.GOARCH != "amd64" {
+		t.Skip("needs a kernel that runs the page's program for amd64")
+	}
+	needPrograms(t, "scp", "ssh-agent")
+	lines := manualLines(t, latencyPage, "### From a Mac, or over a slow uplink", 4)
+	const settings = `echo Subsystem sftp internal-sftp >> /etc/ssh/sshd_config
+echo SetEnv WIREPAXOS_STEPS=1,4 WIREPAXOS_ROUNDS=1 WIREPAXOS_SETUPS=afxdp WIREPAXOS_WARMUP=50ms \
+	WIREPAXOS_DURATION=200ms WIREPAXOS_READY=1h WIREPAXOS_LEADER_TIMEOUT=2s >> /etc/ssh/sshd_config
+rm /etc/ssh/user`
+	h := newSSHHosts(t, "sshmac", 4, settings)
+	h.routeAtDesk()
+	run(t, "sh", "-c", `cd ../.. && export GOFLAGS="$(go env GOFLAGS) -o=$0/" && `+lines[0],
+		h.path(h.desk, "home"))
+	h.sh(h.desk, "sed -i /RemoteCommand/d /etc/ssh/ssh_config")
+	h.sh(h.desk, writeFile("steps", "ssh-add /etc/ssh/user\n"+strings.Join(lines[1:], "\n")+"\n")+
+		"ssh-agent sh -e steps")
+	if points := h.sweep("measured").Points; len(points) != 2 {
+		t.Errorf("the desk has %d points, want two steps", len(points))
+	}
+}
+
+// routeAtDesk lets the hosts reach each other over their links for ssh.
+func (h *sshHosts) routeAtDesk() {
+	h.sh(h.desk, "echo 1 > /proc/sys/net/ipv4/ip_forward")
+	for id := 1; id <= h.count; id++ {
+		h.ip(id, fmt.Sprintf("route add 10.78.0.0/16 via 10.78.%d.2", id))
+	}
+}
+
 func TestHostsAreCheckedFirst(t *testing.T) {
 	h := newSSHHosts(t, "sshno", 4, "")
 	refused := func(args string, patterns ...string) {
@@ -126,10 +150,7 @@ func TestHostsAreCheckedFirst(t *testing.T) {
 func TestHostsOnOtherNetworks(t *testing.T) {
 	h := newSSHHosts(t, "sshnet", 4, "")
 	const line = shortRounds + "wirepaxos bench hosts a,b,c,d --rounds 1 --setups afxdp,udp "
-	h.sh(h.desk, "echo 1 > /proc/sys/net/ipv4/ip_forward")
-	for id := 1; id <= 4; id++ {
-		h.ip(id, fmt.Sprintf("route add 10.78.0.0/16 via 10.78.%d.2", id))
-	}
+	h.routeAtDesk()
 	// Host b drops the datagrams, as a firewall would.
 	h.ip(2, "rule add pref 2 lookup local")
 	h.ip(2, "rule add pref 1 iif ssh0 ipproto udp dport 7471 blackhole")

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"syscall"
@@ -25,11 +24,7 @@ func newRoleMachines(t *testing.T, name string) roleMachines {
 	m := roleMachines{newMachines(t, name, 6, netlab.HostSpec{})}
 	t.Parallel()
 	m.each(manualLines(t, latencyPage, "## 1. Check and tune the NIC", 3)...)
-	words := []string{"core = 2", "core = 0"}
-	for i, h := range m.lab.Hosts() {
-		words = append(words, fmt.Sprint("IP", i+1), h.IP.String())
-	}
-	m.each(strings.NewReplacer(words...).Replace(writeFiles(t, latencyPage)))
+	m.each(strings.ReplaceAll(writeFiles(t, latencyPage), "core = 2", "core = 0"))
 	return m
 }
 
@@ -130,11 +125,7 @@ func TestLongLatencyPage(t *testing.T) {
 // Acceptor 2 runs on a bridge, which has no native XDP. Acceptor 3 spins beside a busy process.
 func TestLongReportNamesWhatSpoiledARun(t *testing.T) {
 	tier.Long(t)
-	for _, program := range []string{"ip", "taskset"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("needs %s: %v", program, err)
-		}
-	}
+	needPrograms(t, "ip", "taskset")
 	start := manualLines(t, latencyPage, "## 3. Start the roles", 6)
 	m := newRoleMachines(t, "spoil")
 	m.sh(2, "ip link add br0 address MAC2 up type bridge; ip link set eth1 master br0")

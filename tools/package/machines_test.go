@@ -16,10 +16,11 @@ import (
 
 	"wirepaxos/bench/netlab"
 	"wirepaxos/paxos/control"
+	"wirepaxos/tools/package/internal/manual"
 )
 
 // machines run the lines of a manual as they stand. Each has its own network, host name, /etc, /run
-// and /var/lib. Machine 1 has the address MAC1 and the name kv1.example, and so on.
+// and /var/lib. Machine 1 is kv1.example, with the addresses MAC1, and IP1 or 10.0.0.1, and so on.
 type machines struct {
 	t       *testing.T
 	lab     *netlab.Lab
@@ -32,12 +33,7 @@ type machines struct {
 func newMachines(t *testing.T, name string, count int, host netlab.HostSpec) *machines {
 	t.Helper()
 	netlab.Need(t)
-	for _, program := range []string{"unshare", "mount"} {
-		_, err := exec.LookPath(program)
-		if err != nil {
-			t.Skipf("needs %s: %v", program, err)
-		}
-	}
+	needPrograms(t, "unshare", "mount")
 	bin := buildPrograms(t)
 	m := &machines{t: t, bin: bin, running: map[string]*netlab.Process{}}
 	var err error
@@ -61,6 +57,8 @@ func newMachines(t *testing.T, name string, count int, host netlab.HostSpec) *ma
 	for i, h := range m.lab.Hosts() {
 		hosts += fmt.Sprintf("%v kv%d.example\n", h.IP, i+1)
 		words = append(words, fmt.Sprint("MAC", i+1), h.MAC.String())
+		words = append(words, fmt.Sprint("IP", i+1), h.IP.String())
+		words = append(words, fmt.Sprint("10.0.0.", i+1), h.IP.String())
 	}
 	m.words = strings.NewReplacer(words...)
 	for id := 1; id <= count; id++ {
@@ -128,6 +126,16 @@ func (m *machines) sh(id int, line string) string {
 	return out
 }
 
+// printed checks that an output matches all patterns.
+func (m *machines) printed(out string, patterns ...string) {
+	m.t.Helper()
+	for _, pattern := range patterns {
+		if !regexp.MustCompile(pattern).MatchString(out) {
+			m.t.Errorf("the output lacks %q:\n%s", pattern, out)
+		}
+	}
+}
+
 // start starts a program that goes on, and returns the name of its log. setUp is shell code.
 func (m *machines) start(id int, setUp, line string) string {
 	m.t.Helper()
@@ -159,10 +167,10 @@ var unitSetting = regexp.MustCompile(`(?m)^(Environment|EnvironmentFile|RuntimeD
 // startUnit does what systemd does for a unit such as "paxoskv@1".
 func (m *machines) startUnit(id int, unit string) {
 	m.t.Helper()
-	program, instance, _ := strings.Cut(unit, "@")
-	data, err := os.ReadFile("systemd/" + program + "@.service")
+	_, instance, _ := strings.Cut(unit, "@")
+	data, err := os.ReadFile("systemd/" + strings.TrimSuffix(unit, instance) + ".service")
 	must(m.t, err)
-	text, setUp := strings.ReplaceAll(string(data), "%i", instance), "set -a\n"
+	text, setUp := strings.ReplaceAll(string(data), "%i", instance), "set -af\n" // no globs
 	for _, s := range unitSetting.FindAllStringSubmatch(text, -1) {
 		setUp += fmt.Sprintf(map[string]string{"Environment": "%s\n", "EnvironmentFile": ". %s\n",
 			"RuntimeDirectory": "mkdir -p /run/%s\n"}[s[1]], strings.TrimPrefix(s[2], "-"))
@@ -236,15 +244,19 @@ func voters(members *control.MembersStatus) (n int) {
 	return n
 }
 
+func (m *machines) dialStore(id int) (c net.Conn, err error) {
+	err = m.lab.Do(fmt.Sprint("m", id), func() error {
+		c, err = net.Dial("tcp", "127.0.0.1:6379")
+		return err
+	})
+	return c, err
+}
+
 // expect repeats commands at a machine's store until the last one has the reply.
 func (m *machines) expect(id int, commands, want string) {
 	m.t.Helper()
 	m.eventually(fmt.Sprintf("store %d answers %q with %s", id, commands, want), func() bool {
-		var c net.Conn
-		err := m.lab.Do(fmt.Sprint("m", id), func() (err error) {
-			c, err = net.Dial("tcp", "127.0.0.1:6379")
-			return err
-		})
+		c, err := m.dialStore(id)
 		if err != nil {
 			return false
 		}
@@ -260,21 +272,9 @@ func (m *machines) expect(id int, commands, want string) {
 }
 
 // manualLines returns the commands below a heading of a page, without their comments.
-func manualLines(t *testing.T, page, heading string, want int) (lines []string) {
+func manualLines(t *testing.T, page, heading string, want int) []string {
 	t.Helper()
-	text, err := os.ReadFile(page)
+	lines, err := manual.Commands(page, heading, want)
 	must(t, err)
-	_, section, _ := strings.Cut(string(text), heading+"\n")
-	section, _, _ = strings.Cut(section, "\n#")
-	for line := range strings.Lines(strings.ReplaceAll(section, "\\\n", "")) {
-		if strings.HasPrefix(line, "    ") {
-			line, _, _ = strings.Cut(line, " # ")
-			lines = append(lines, strings.TrimSpace(line))
-		}
-	}
-	if len(lines) != want {
-		t.Fatalf("%s has %d commands below %q, and this test knows %d", page, len(lines), heading,
-			want)
-	}
 	return lines
 }

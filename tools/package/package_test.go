@@ -35,6 +35,17 @@ func run(t *testing.T, name string, args ...string) string {
 	return string(out)
 }
 
+// needPrograms skips a test unless the machine has some programs.
+func needPrograms(t *testing.T, programs ...string) {
+	t.Helper()
+	for _, program := range programs {
+		_, err := exec.LookPath(program)
+		if err != nil {
+			t.Skipf("needs %s: %v", program, err)
+		}
+	}
+}
+
 // buildPrograms returns a folder with both programs.
 func buildPrograms(t *testing.T) string {
 	t.Helper()
@@ -45,9 +56,7 @@ func buildPrograms(t *testing.T) string {
 // unpacked returns a folder with the files of the .deb.
 func unpacked(t *testing.T) string {
 	t.Helper()
-	if _, err := exec.LookPath("dpkg-deb"); err != nil {
-		t.Skipf("needs dpkg-deb: %v", err)
-	}
+	needPrograms(t, "dpkg-deb")
 	tier.HideNodes()
 	// A package takes the programs in bin, and its version from their commit.
 	run(t, "env", "CGO_ENABLED=0", "go", "-C", "../..", "build", "-trimpath", "-o", "bin/",
@@ -116,7 +125,7 @@ const most = 3.0
 
 var (
 	exposure = regexp.MustCompile(`exposure level for \S+ ([0-9.]+) `)
-	manual   = regexp.MustCompile(`man:([a-z-]+)\(1\)`)
+	manPage  = regexp.MustCompile(`man:([a-z-]+)\(1\)`)
 )
 
 // The package has what its units name, and systemd finds no fault with them.
@@ -146,7 +155,7 @@ func TestLongPackage(t *testing.T) {
 		_, guide, _ := strings.Cut(string(text), " file://")
 		_, err = os.Stat(root + strings.Fields(guide)[0])
 		must(t, err)
-		for _, page := range manual.FindAllStringSubmatch(string(text), -1) {
+		for _, page := range manPage.FindAllStringSubmatch(string(text), -1) {
 			if _, err := os.Stat(root + "/usr/share/man/man1/" + page[1] + ".1.gz"); err != nil {
 				t.Errorf("%s: %v", u, err)
 			}
@@ -177,20 +186,29 @@ func TestLongPackage(t *testing.T) {
 	checkDropIn(t, root, analyze)
 }
 
-// checkDropIn installs the drop-in as its comment says. systemd must then allow what it is for.
+// checkDropIn installs the drop-ins of nic.md. systemd must then allow what they are for.
 func checkDropIn(t *testing.T, root string, analyze func(...string) (string, error)) {
 	text, err := os.ReadFile(root + "/usr/share/wirepaxos/systemd/low-latency.conf")
 	must(t, err)
-	for _, line := range regexp.MustCompile(`(mkdir|cp) .*`).FindAllString(string(text), -1) {
-		run(t, "sh", "-c", strings.ReplaceAll(line, " /", " "+root+"/"))
+	for _, line := range manualLines(t, nicPage, "## Cores, priority, interrupts", 3) {
+		if !strings.Contains(string(text), line) {
+			t.Errorf("the comment of the drop-in lacks %q", line)
+		}
+		if !strings.HasPrefix(line, "systemctl ") { // analyze reads the files itself
+			run(t, "sh", "-c", strings.ReplaceAll(line, " /", " "+root+"/"))
+		}
 	}
+	edited := manualLines(t, nicPage, "## Busy polling", busyPollingLines)[1:]
+	must(t, os.WriteFile(root+"/etc/systemd/system/wirepaxos@.service.d/override.conf",
+		[]byte(strings.Join(edited, "\n")+"\n"), 0o644))
 	const unit = "wirepaxos@1.service"
 	if out, err := analyze("verify", "--man=no", "--root="+root, unit); err != nil || out != "" {
 		t.Errorf("verify with the drop-in: %v\n%s", err, out)
 	}
 	out, err := analyze("security", "--offline=yes", "--json=short", "--root="+root, unit)
 	for _, want := range []string{"may acquire realtime scheduling", "/dev/cpu_dma_latency",
-		"has privileges to change resource use parameters", "has access to hardware devices"} {
+		"has privileges to change resource use parameters", "has access to hardware devices",
+		"has network configuration privileges"} {
 		if err != nil || !strings.Contains(out, want) {
 			t.Fatalf("no %q with the drop-in: %v\n%s", want, err, out)
 		}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -132,6 +133,12 @@ func (s *store) awaitFiles(pattern string) {
 	})
 }
 
+// endlessLines is the number of commands below "A command that never ends".
+const endlessLines = 6
+
+// stalledAt finds the instance in the status of a stalled replica.
+var stalledAt = regexp.MustCompile(`--before (\d+)`)
+
 // A script wedges a store that is held at level 0, which has no budget for it. After a restart its
 // replicas name the instance, end on SIGTERM, and the runbook's steps bring the store back with all
 // that came before.
@@ -167,7 +174,7 @@ func TestLongCommandThatNeverEnds(t *testing.T) {
 		s.at = fmt.Sprint("paxoskv-", id)
 		status := s.do(strings.Replace(commands(t, "### WirepaxosApplyStalled")[0], "paxoskv",
 			s.paxoskv, 1))
-		named := regexp.MustCompile(`--before (\d+)`).FindStringSubmatch(status)
+		named := stalledAt.FindStringSubmatch(status)
 		if named == nil || id > 1 && named[1] != instance ||
 			!strings.Contains(s.log(fmt.Sprint("paxoskv@", id)), "instance "+named[1]+" has") {
 			t.Fatalf("replica %d does not name instance %s in its log and status:\n%s", id,
@@ -175,7 +182,8 @@ func TestLongCommandThatNeverEnds(t *testing.T) {
 		}
 		instance = named[1]
 	}
-	for _, line := range commands(t, "## A command that never ends") {
+	lines := manualLines(t, runbookPage, "## A command that never ends", endlessLines)
+	for _, line := range slices.Delete(lines, 1, 3) { // those are for a cluster without a file
 		switch {
 		case strings.HasPrefix(line, "systemctl stop"):
 			s.terminate()

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -44,11 +43,7 @@ for d in var/tmp dev/shm tmp; do mount -n --bind "$0/$d" /$d; done
 // newSSHHosts starts the hosts. setUp is shell code that runs on each before its sshd.
 func newSSHHosts(t *testing.T, name string, count int, setUp string) *sshHosts {
 	const sshd = "/usr/sbin/sshd"
-	for _, program := range []string{"ip", "ssh", "ssh-keygen", "sudo", sshd} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("needs %s: %v", program, err)
-		}
-	}
+	needPrograms(t, "ip", "ssh", "ssh-keygen", "sudo", sshd)
 	h := &sshHosts{machines: newMachines(t, name, count+1, netlab.HostSpec{}), count: count,
 		desk: count + 1}
 	t.Parallel()
