@@ -114,7 +114,10 @@ func (t *Transport) handleCandidate(p *peer, from dataplane.Addr, owner *peer,
 		case drop != paxos.DropNone || m.Kind != wire.KindPath || token < paths.Challenge:
 		case m.Flags&wire.FlagLast == 0:
 			c.owed = t.answerChallenge(&m)
-		case c.older && m.Flags&flagOlder == 0: // an earlier release, or another incarnation
+		case c.older && m.Flags&flagOlder == 0: // it has not repeated its rollback check
+			if token == c.token {
+				t.keepWaiting(p, standing)
+			}
 		case token == c.oldToken && t.mayFollow(p):
 			p.source, *c = from, candidate{}
 			return
@@ -169,13 +172,20 @@ func (t *Transport) handleResponse(p, owner *peer, s Standing) bool {
 		p.Heard(t.now)
 		return true
 	}
+	t.keepWaiting(p, s)
+	return false
+}
+
+// keepWaiting records a response of the candidate that does not move the peer.
+func (t *Transport) keepWaiting(p *peer, s Standing) {
+	c := &p.candidate
 	c.token = t.token()
 	t.noteResponse(p, &c.own, c.incarnation, s)
 	heardAt, _ := p.HeardAt()
-	if !same && heardAt-c.own.firstAt >= t.holdTime(p) {
+	isOther := c.incarnation != t.IncarnationOf(p.nodes.Least())
+	if isOther && heardAt-c.own.firstAt >= t.holdTime(p) {
 		p.duplicate, p.duplicateAt = c.addr, t.now
 	}
-	return false
 }
 
 // isFreeOf reports whether a peer may take over the address that owner has; nil: nobody has it.
@@ -198,6 +208,12 @@ func (t *Transport) hasLeft(p *peer) bool {
 		return true
 	}
 	return heardAt < p.askedAt && p.unanswered >= minUnanswered && t.now-p.askedAt >= t.holdTime(p)
+}
+
+// mayHaveLeft reports whether hasLeft can hold after one more challenge.
+func (p *peer) mayHaveLeft() bool {
+	heardAt, _ := p.HeardAt()
+	return p.isMissing() || (heardAt < p.askedAt && p.unanswered >= minUnanswered-1)
 }
 
 func (p *peer) hasDuplicate(now paxos.Time) bool {
@@ -254,7 +270,10 @@ func (t *Transport) sendChallenge(p *peer, to dataplane.Peer, token uint64) {
 	}
 	b.frame.Peer, b.content = to, link.Probe // its loss is no congestion
 	m := paxos.Message{Kind: wire.KindPath, Sequence: token}
-	if c.older && token != 0 {
+	// The flag suspends the candidate's vote, which other nodes may need. So a candidate at another
+	// address gets it only if its response may move the peer.
+	mayMove := to == b.peer || p.mayHaveLeft()
+	if c.older && token != 0 && mayMove {
 		m.Flags = flagOlder
 		m.Data = binary.LittleEndian.AppendUint64(t.links.ack[:0], uint64(c.incarnation))
 	}

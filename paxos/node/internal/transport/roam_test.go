@@ -272,6 +272,28 @@ func TestOlderIncarnationIsToldOfTheLater(t *testing.T) {
 	})
 }
 
+// Telling an incarnation of a later one suspends its vote. So a node that stays with the later one
+// does not tell, and still finds the duplicate.
+func TestOlderIncarnationIsNotToldInVain(t *testing.T) {
+	w := newInternet(t, 1, true, cluster.LinkUDP4)
+	h := w.startAll()
+	w.awaitContact(h[1:4]...)
+	w.Stop(h[3])
+	later := w.start(3, 13)
+	w.awaitContact(h[1], h[2], later)
+	w.Hosts = append(w.Hosts, h[3])
+	w.Await("the duplicate is found", func() bool { return w.link(h[1], 3).Duplicate })
+	w.Run(3000)
+	if h[3].superseded != 0 {
+		t.Errorf("it was told %d times beside the later one", h[3].superseded)
+	}
+	w.Stop(later)
+	w.awaitContact(h[1:4]...)
+	if h[3].superseded == 0 {
+		t.Error("it is heard again, and was not told")
+	}
+}
+
 // awaitSuccessor starts the client again at another address, and returns how long it is locked out.
 func (w *internet) awaitSuccessor(h [5]*host) paxos.Time {
 	began := w.Now
