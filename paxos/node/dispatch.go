@@ -105,7 +105,7 @@ func (n *Node) tellEvent(s *localRole, e paxos.Event) {
 	case e.Kind == paxos.EventNoState:
 		e = outbox.NoState(e.Instance, n.hasOnlyLearner())
 	}
-	n.hooks.notice(Notice{Node: s.node, Role: s.kind, Event: e})
+	n.tellUnlessYielded(Notice{Node: s.node, Role: s.kind, Event: e})
 }
 
 // hasOnlyLearner reports whether the cluster has a single learner.

@@ -198,6 +198,14 @@ func (n *Node) yield() {
 	n.tellExclusion()
 }
 
+// tellUnlessYielded passes on a notice of a role or of the health table. After the process has
+// yielded, those would blame the other nodes for their silence.
+func (n *Node) tellUnlessYielded(notice Notice) {
+	if !n.duplicates.yielded.Load() {
+		n.hooks.notice(notice)
+	}
+}
+
 // tickDuplicates writes the mark and the log lines, off the loop.
 func (n *Node) tickDuplicates() {
 	d := &n.duplicates

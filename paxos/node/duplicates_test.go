@@ -19,6 +19,8 @@ type twins struct {
 	*internet
 	h    [5]*roamingHost
 	logs map[paxos.NodeID]*strings.Builder // of the last start of each node
+
+	notices [5][]Notice // by node
 }
 
 // newTwins starts a cluster. Without a key it has no client, and stays idle.
@@ -30,6 +32,7 @@ func newTwins(t *testing.T, keyed bool) *twins {
 		log := new(strings.Builder)
 		w.logs[paxos.NodeID(c.Nodes[0])] = log
 		c.Reports = true
+		c.Notice = func(n Notice) { w.notices[n.Node] = append(w.notices[n.Node], n) }
 		c.warn = func(format string, args ...any) { fmt.Fprintf(log, format+"\n", args...) }
 	}
 	w.h = w.startAll()
@@ -264,6 +267,30 @@ func TestYieldedProcessIsMute(t *testing.T) {
 	if w.h[1].stepped[h.node.incarnation] || h.node.roles.acceptors[0].High() != high {
 		t.Error("its roles still take part")
 	}
+}
+
+// The roles of a process that has yielded hear nobody, and must not blame the other nodes for that.
+func TestYieldedProcessGivesNoOtherAdvice(t *testing.T) {
+	w := newTwins(t, true)
+	n := w.h[3].node
+	n.yield()
+	w.notices[3] = nil
+	n.tellEvent(n.roles.learners[0].localRole, paxos.Event{Kind: paxos.EventNoState})
+	w.Stop(w.h[1])
+	w.Run(6000)
+	if len(w.notices[3]) > 0 {
+		t.Errorf("it has logged %v", w.notices[3])
+	}
+}
+
+// A node that follows another process sends its reports there. That says nothing of its release.
+func TestIgnoredProcessKnowsWhyReportsAreMissing(t *testing.T) {
+	w := newTwins(t, true)
+	next := w.start(w.disk(3), 13)
+	w.Run(6000)
+	h, _ := next.node.reports.Status(w.Now, func(paxos.NodeID) string { return "" })
+	w.expectText(fmt.Sprint(h.Causes), "nodes 1 and 2 do not report their state to this process: "+
+		"another process may run as this node")
 }
 
 // An empty replacement that is started early waits, says so, and then takes over.

@@ -52,7 +52,7 @@ func (n *Node) addReporter(c *Config) {
 	self := (n.servers() & n.here).Least()
 	role := n.net.Roles(self) & cluster.Replica
 	patience := int((n.leaderSilence() + health.Interval - 1) / health.Interval)
-	emit := func(e paxos.Event) { n.hooks.notice(Notice{Node: self, Role: role, Event: e}) }
+	emit := func(e paxos.Event) { n.tellUnlessYielded(Notice{Node: self, Role: role, Event: e}) }
 	n.reports = &reporter{window: paxos.Instance(c.File.Window), patience: patience,
 		Table: health.New(health.Config{Copies: copies, Patience: patience, Emit: emit})}
 	copy(n.reports.version[:], version.Library())

@@ -24,7 +24,7 @@ const (
 // The states that others find.
 const (
 	CutOff       = Unready + 1 + iota // it is heard here, but not by all voters
-	Older                             // it is heard, but its release sends no reports
+	Older                             // it is heard, but no reports come: it follows another process
 	Silent                            // it is not heard
 	Empty                             // it runs, but only asks to join
 	OtherKey                          // its frames fail authentication
@@ -77,9 +77,9 @@ var texts = [...]struct {
 	Unready:  {"not ready", "is not ready", "are not ready", askThere, true},
 	CutOff: {"cut off", "is not heard by all voters", "are not heard by all voters",
 		"check the network between the members, and their keys", false},
-	Older: {"older", "runs an earlier release, which does not report its state",
-		"run an earlier release, which does not report their state",
-		"until the upgrade has ended, see its /readyz", false},
+	Older: {"older", "does not report its state to this process",
+		"do not report their state to this process", `another process may run as this node: see ` +
+			`"WirepaxosDuplicateNode" in the runbook`, false},
 	Silent: {"down", "does not answer", "do not answer", restartAdvice, false},
 	Empty: {"no state", "runs without its state", "run without their state",
 		"a quorum of the others must run to let such a node in again", false},
