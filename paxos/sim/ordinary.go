@@ -90,7 +90,8 @@ type memberChange struct {
 func newOrdinary(w *world, seed uint64) *ordinary {
 	o := &ordinary{history: newHistory(w, seed, places), loads: [2]int64{100}}
 	timeout := int64(w.plan.file.Timing.LeaderTimeout)
-	o.model = guarantee.Model{Network: o, Keyed: o.keys != nil, NoticeNs: 2*s + 5*timeout}
+	o.model = guarantee.Model{Network: o, Keyed: o.keys != nil, NoticeNs: 2*s + 5*timeout,
+		LeaveNs: 1*s + 5*timeout}
 	for _, v := range o.servers {
 		o.addPlace(v)
 	}
@@ -329,12 +330,21 @@ func (o *ordinary) onStep(v *place, s *node.Stepped) {
 	isVote := func(m paxos.Message) bool {
 		return m.Kind == wire.KindPromise || m.Kind == wire.KindAccepted
 	}
+	for i := 0; i < len(s.In) && v.process.AwaitsPeers(); i++ {
+		if from := o.senderOf(&s.In[i]); from != nil {
+			v.process.Received(from)
+		}
+	}
 	if s.Role == cluster.Acceptor {
 		if len(s.Out.Log) > 0 || v.disk.isImpaired() {
 			v.loggedAt = o.w.now
 		}
 		if roleOf[*paxos.Acceptor](v.machine, v.replicaID()).DoubtsAll() {
-			return // its answers say that it is a backup, so it does not become the valid directory
+			if acceptsValue(s) {
+				o.checkNoCopy(v, "votes")
+				o.model.VotedInDoubt(v.process)
+			}
+			return
 		}
 		if slices.ContainsFunc(s.Out.Now, isVote) || slices.ContainsFunc(s.Out.After, isVote) {
 			o.noteJoinEpoch(v)
@@ -358,12 +368,28 @@ func (o *ordinary) onStep(v *place, s *node.Stepped) {
 		if s.Role == cluster.Proposer && m.Kind == wire.KindAccepted && isOwnBallot {
 			o.model.Led(v.process, uint64(m.Ballot))
 		}
-		for _, from := range o.places {
-			if from.up() && from.node.Incarnation() == m.FromIncarnation {
-				o.model.Heard(v.process, from.process)
-			}
+		if from := o.senderOf(m); from != nil {
+			o.model.Heard(v.process, from)
 		}
 	}
+}
+
+// senderOf returns the process that has sent a message, or nil if it has ended.
+func (o *ordinary) senderOf(m *paxos.Message) *guarantee.Process {
+	for _, v := range o.places {
+		if v.up() && v.node.Incarnation() == m.FromIncarnation {
+			return v.process
+		}
+	}
+	return nil
+}
+
+// acceptsValue reports whether an acceptor casts a new vote in a step, and not only repeats one.
+func acceptsValue(s *node.Stepped) bool {
+	has := func(list []paxos.Message, kind wire.Kind) bool {
+		return slices.ContainsFunc(list, func(m paxos.Message) bool { return m.Kind == kind })
+	}
+	return len(s.Out.Log) > 0 && has(s.In, wire.KindAccept) && has(s.Out.After, wire.KindAccepted)
 }
 
 func (o *ordinary) noteJoinEpoch(v *place) {

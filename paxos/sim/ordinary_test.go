@@ -23,6 +23,7 @@ func has(counts []Count, name string) bool {
 
 // Short forms of histories that the generator has found, and that few seeds draw. The seed gives
 // the cluster: 368 has three members and no key, 820097 three and a key, and 658 five and a key.
+// A longer seed is the one that has found its history.
 var shrunkHistories = []struct {
 	name  string
 	seed  uint64
@@ -117,6 +118,40 @@ var shrunkHistories = []struct {
 		{verb: stopProcess, at: 2},
 		{afterMs: 14000, verb: moveName, at: 2, member: 3},
 		{verb: startProcess, at: 2},
+		{verb: keepQuiet}}},
+	{"new members that challenge a bare majority for ever", 179915122409421, []step{
+		{verb: killProcess, at: 2},
+		{afterMs: 790, verb: moveName, at: 3, member: 1},
+		{verb: startEmpty, at: 3, member: 1},
+		{verb: moveName, at: 4, member: 2},
+		{verb: startEmpty, at: 4, member: 2},
+		{afterMs: 970, verb: addMember, at: 5},
+		{afterMs: 1000, verb: addMember, at: 6},
+		{verb: keepQuiet}}},
+	{"a replaced process that stays with two whose disks have moved", 179915122409148, []step{
+		{verb: addMember, at: 4},
+		{afterMs: 1000, verb: removeMember, member: 1},
+		{verb: moveName, at: 9, member: 5},
+		{verb: startEmpty, at: 9, member: 5},
+		{afterMs: 1000, verb: moveDisk, at: 2, to: 6},
+		{verb: moveDisk, at: 1, to: 7},
+		{verb: moveName, at: 6, member: 3},
+		{verb: startProcess, at: 6},
+		{verb: moveName, at: 7, member: 2},
+		{verb: startProcess, at: 7},
+		{verb: keepQuiet},
+		{verb: keepQuiet}}},
+	{"a backup that votes in doubt just as its original starts", 179915122409778, []step{
+		{afterMs: 2450, verb: stopProcess, at: 0},
+		{verb: stopProcess, at: 1},
+		{afterMs: 3040, verb: killProcess, at: 2},
+		{afterMs: 470, verb: startBackup, at: 3, member: 1},
+		{verb: moveName, at: 3, member: 1},
+		{afterMs: 320, verb: moveDisk, at: 0, to: firstContainer},
+		{verb: moveDisk, at: 1, to: firstContainer + 1},
+		{afterMs: 3450, verb: startProcess, at: 2},
+		{afterMs: 1000, verb: startProcess, at: firstContainer},
+		{verb: startProcess, at: firstContainer + 1},
 		{verb: keepQuiet}}},
 }
 

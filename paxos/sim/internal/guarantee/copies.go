@@ -6,7 +6,7 @@ import "slices"
 
 // Advance brings the model up to date. Call it after each step, and several times a second.
 func (m *Model) Advance(now int64) {
-	m.settle()
+	m.settle(now)
 	m.markCopies()
 	for _, p := range m.processes {
 		isBeside := m.isBesideOriginal(p)
@@ -79,7 +79,7 @@ func (m *Model) isBesideOriginal(p *Process) bool {
 	}
 	return slices.ContainsFunc(m.processes, func(q *Process) bool {
 		isWitness := m.IsValid(q.Directory) && !q.Hidden && p.lists(q.Member)
-		return isWitness && areTogether(q, o) && m.linked(p, q) && m.finds(p, q)
+		return isWitness && areTogether(q, o) && m.sendsTo(p, q)
 	})
 }
 

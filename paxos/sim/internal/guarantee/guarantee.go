@@ -5,8 +5,8 @@
 // knows which directory holds a member's newest votes, and who leads. Advance then decides whether
 // the history is still inside the promise, and Owed lists the processes that must serve.
 //
-// The model imports nothing of the product. It sees which votes arrive, but never which process is
-// fenced, or what a status says. Where the steps leave that open, it promises nothing. Each such
+// The model imports nothing of the product. It sees which messages arrive, but never which process
+// is fenced, or what a status says. Where the steps leave that open, it promises nothing. Each such
 // exemption is a row of the page, and no wider than that row.
 package guarantee
 
@@ -58,15 +58,17 @@ type Process struct {
 	IsSeenWithoutVotes bool
 
 	hadVote   bool
-	epoch     int               // of the last membership that it has delivered
-	voters    []Voter           // of that one
-	isNew     bool              // Advance has not seen it yet
-	heard     map[int]int       // by member: the number of the last vote that it has received
-	settled   map[*Process]bool // peers that it has found before any other process of their member
-	met       map[*Process]bool // peers whose votes have arrived since the two were last apart
-	knows     map[int]bool      // machines to which a name has led it
-	wasBeside bool              // it ran beside the valid directory at the last Advance
-	besideNs  int64             // for how long, divided among the second processes of its member
+	epoch     int                // of the last membership that it has delivered
+	voters    []Voter            // of that one
+	isNew     bool               // Advance has not seen it yet
+	heard     map[int]int        // by member: the number of the last vote that it has received
+	settled   map[*Process]bool  // peers that it has found before any other process of their member
+	awaited   map[*Process]int64 // settled peers that it is yet to hear: until when it may miss them
+	aims      map[int]aim        // by member
+	met       map[*Process]bool  // peers whose votes have arrived since the two were last apart
+	knows     map[int]bool       // machines to which a name has led it
+	wasBeside bool               // it ran beside the valid directory at the last Advance
+	besideNs  int64              // for how long, divided among the second processes of its member
 
 	unrecorded []hearing // of the last RecordNs
 }
@@ -76,6 +78,7 @@ type Model struct {
 	Network  Network
 	Keyed    bool  // members follow each other to any address
 	NoticeNs int64 // how long a copy must run beside its original to be noticed
+	LeaveNs  int64 // how long a process may go on sending to an address that no longer answers
 
 	// Left says why the history has left the promise; "": it is inside.
 	Left string
@@ -104,7 +107,7 @@ const (
 func (m *Model) Start(machine int, d *Directory) *Process {
 	p := &Process{Machine: machine, Member: d.Member, Directory: d, isNew: true,
 		heard: map[int]int{}, settled: map[*Process]bool{}, met: map[*Process]bool{},
-		knows: map[int]bool{}}
+		knows: map[int]bool{}, awaited: map[*Process]int64{}, aims: map[int]aim{}}
 	m.processes = append(m.processes, p)
 	return p
 }
@@ -129,13 +132,25 @@ func (m *Model) Voted(p *Process) {
 	if d == nil || d.Apart {
 		return
 	}
+	m.addVote(d.Voter)
+	d.vote, d.twin = m.votes, false
+	d.lostEnd = false
+}
+
+// VotedInDoubt records a vote of a process that knows that it lacks earlier ones. That does not
+// make its directory valid, but all other directories of the voter lack this vote.
+func (m *Model) VotedInDoubt(p *Process) {
+	if d := p.Directory; d != nil && !d.Apart {
+		m.addVote(d.Voter)
+	}
+}
+
+func (m *Model) addVote(v Voter) {
 	if m.newest == nil {
 		m.newest = map[Voter]int{}
 	}
 	m.votes++
-	m.newest[d.Voter] = m.votes
-	d.vote, d.twin = m.votes, false
-	d.lostEnd = false
+	m.newest[v] = m.votes
 }
 
 // Heard records that a process has received the last promise or vote of another.

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-const noticeNs = 10
+const noticeNs, leaveNs = 10, 5
 
 var founders = []Voter{{1, 1}, {2, 1}, {3, 1}}
 
@@ -30,7 +30,7 @@ func (s *site) backup(member int) *Directory { return new(*s.p[member].Directory
 
 func newSite() *site {
 	s := &site{names: [4]int{0, 1, 2, 3}, cut: map[int]bool{}}
-	s.Model = Model{Network: s, Keyed: true, NoticeNs: noticeNs}
+	s.Model = Model{Network: s, Keyed: true, NoticeNs: noticeNs, LeaveNs: leaveNs}
 	for i := 1; i <= 3; i++ {
 		s.p[i] = s.start(i, &Directory{Voter: Voter{i, 1}})
 	}
@@ -104,6 +104,80 @@ func TestWhereThePromiseEnds(t *testing.T) {
 		if s.pass(1); s.Left != c.left {
 			t.Errorf("%s: it has left for %q, want %q", name, s.Left, c.left)
 		}
+	}
+}
+
+// After a repair, a backup may reach a member before its original does, but only for a moment.
+func TestMeetingTakesAMoment(t *testing.T) {
+	for name, c := range map[string]struct {
+		steps func(s *site, backup *Process)
+		left  string
+	}{
+		"the backup is not heard": {func(*site, *Process) {}, ""},
+		"it is heard first":       {func(s *site, b *Process) { s.p[2].Received(b) }, SplitCopies},
+		"it is heard second": {func(s *site, b *Process) {
+			s.p[2].Received(s.p[3])
+			s.p[2].Received(b)
+		}, ""},
+		"it is heard late": {func(s *site, b *Process) {
+			s.pass(leaveNs)
+			s.p[2].Received(b)
+		}, ""},
+	} {
+		s := newSite()
+		old := s.backup(3)
+		s.write()
+		s.cut[3] = true
+		s.pass(leaveNs)
+		s.cut[3] = false
+		s.pass(1)
+		c.steps(s, s.start(4, old))
+		if s.pass(1); s.Left != c.left {
+			t.Errorf("%s: it has left for %q, want %q", name, s.Left, c.left)
+		}
+	}
+}
+
+// A copy sends to a member's old machine while a process answers there, and for a while longer.
+func TestWitnessMustGetTheFramesOfTheCopy(t *testing.T) {
+	s := newSite()
+	old := s.backup(3)
+	s.write()
+	s.End(s.p[2])
+	s.End(s.p[3])
+	backup := s.start(4, old)
+	disk := s.p[1].Directory
+	s.p[1].Directory = nil
+	s.names[1] = 5
+	s.apart = [2]int{1, 3}
+	s.start(5, disk)
+	s.End(backup) // so that the witness settles on the original
+	s.start(3, s.p[3].Directory)
+	s.processes = append(s.processes, backup)
+	if s.pass(3 * noticeNs); old.Noticed {
+		t.Fatal("it is noticed while it stays with the process that has lost its disk")
+	}
+	s.End(s.p[1])
+	if s.pass(noticeNs + 1); old.Noticed {
+		t.Fatal("it is noticed before it can have left the old address")
+	}
+	if s.pass(leaveNs + 1); !old.Noticed {
+		t.Error("it is not noticed")
+	}
+}
+
+func TestVoteInDoubtLeavesNoDirectoryValid(t *testing.T) {
+	s := newSite()
+	old := s.backup(3)
+	s.write()
+	s.End(s.p[3])
+	restored := s.start(4, old)
+	s.VotedInDoubt(restored)
+	if s.IsValid(old) || s.IsValid(s.p[3].Directory) {
+		t.Error("a directory that lacks a vote is valid")
+	}
+	if s.Voted(restored); !s.IsValid(old) {
+		t.Error("the backup is not valid after its doubt")
 	}
 }
 

@@ -1,6 +1,9 @@
 package guarantee
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // Who reaches whom, and which processes must serve.
 
@@ -25,11 +28,14 @@ func (m *Model) hasRival(p, q *Process, counts func(*Process) bool) bool {
 
 // settle updates which processes surely hear each other. Two that have met stay together until one
 // ends or pauses, or their link is cut.
-func (m *Model) settle() {
+func (m *Model) settle(now int64) {
 	for _, p := range m.processes {
-		for _, machine := range m.Network.Named(p.Machine) {
+		named := m.Network.Named(p.Machine)
+		for _, machine := range named {
 			p.knows[machine] = true
 		}
+		m.followNames(p, named, now)
+		maps.DeleteFunc(p.awaited, func(_ *Process, until int64) bool { return now >= until })
 	}
 	for _, p := range m.processes {
 		for _, q := range m.processes {
@@ -41,12 +47,62 @@ func (m *Model) settle() {
 			case !p.hasBegun() || !q.hasBegun():
 			case p.isNew && !q.isNew, !m.hasRival(p, q, func(*Process) bool { return true }):
 				p.settled[q] = true
+				p.awaited[q] = now + m.LeaveNs
 			}
 		}
 	}
 	for _, p := range m.processes {
 		p.isNew = p.isNew && !p.hasBegun()
 	}
+}
+
+// AwaitsPeers reports whether Received can have an effect on the process.
+func (p *Process) AwaitsPeers() bool { return len(p.awaited) > 0 }
+
+// Received records that p has taken a message of another process. A peer takes a moment to meet
+// after a start, a repair or the move of a name. If a rival arrives first, p has not settled on it.
+func (p *Process) Received(from *Process) {
+	delete(p.awaited, from)
+	for q := range p.awaited {
+		if q.Member == from.Member && !from.isNoticed() {
+			delete(p.awaited, q)
+			delete(p.settled, q)
+		}
+	}
+}
+
+// aim is the machine to which a process sends its frames for a member, and from when on.
+type aim struct {
+	machine int
+	from    int64
+}
+
+// followNames updates the aims of a process. It follows a name to another machine only after the
+// process at the present one has stopped answering, or if that one has never had a vote.
+func (m *Model) followNames(p *Process, named []int, now int64) {
+	for _, v := range p.voters {
+		i := slices.IndexFunc(named,
+			func(machine int) bool { return m.Network.Finds(p.Machine, v.Member, machine) })
+		old, hasAim := p.aims[v.Member]
+		holds := func(r *Process) bool {
+			isThere := r.Member == v.Member && r.Machine == old.machine
+			return isThere && m.linked(p, r) && r.hadVote && !r.isNoticed()
+		}
+		switch {
+		case i < 0 || p.Paused:
+		case !hasAim:
+			p.aims[v.Member] = aim{machine: named[i]}
+		case named[i] != old.machine && !slices.ContainsFunc(m.processes, holds):
+			p.aims[v.Member] = aim{machine: named[i], from: now + m.LeaveNs}
+		}
+	}
+}
+
+// sendsTo reports whether frames of p surely arrive at q.
+func (m *Model) sendsTo(p, q *Process) bool {
+	a, hasAim := p.aims[q.Member]
+	isAimed := hasAim && a.machine == q.Machine && m.now >= a.from
+	return isAimed && m.linked(p, q) && m.finds(p, q)
 }
 
 // hasBegun reports whether a process has a cluster. One that starts empty must find that first.
@@ -67,7 +123,7 @@ func (m *Model) mustHear(p, q *Process) bool {
 func hasMet(p, q *Process) bool { return areTogether(p, q) && p.met[q] }
 
 // mayBeIgnored reports whether a voter that has not met q may listen to a process without votes in
-// its place. Its challenges then keep q in its rollback check, so all miss q's vote.
+// its place. If that voter leads, all miss q's vote.
 func (m *Model) mayBeIgnored(q *Process) bool {
 	return slices.ContainsFunc(m.processes, func(p *Process) bool {
 		return m.IsValid(p.Directory) && m.linked(p, q) && !hasMet(p, q) &&
