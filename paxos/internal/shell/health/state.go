@@ -24,7 +24,7 @@ const (
 // The states that others find.
 const (
 	CutOff       = Unready + 1 + iota // it is heard here, but not by all voters
-	Older                             // it is heard, but no reports come: it follows another process
+	Older                             // it is heard, but sends this process no reports
 	Silent                            // it is not heard
 	Empty                             // it runs, but only asks to join
 	OtherKey                          // its frames fail authentication

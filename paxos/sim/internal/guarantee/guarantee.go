@@ -63,7 +63,7 @@ type Process struct {
 	isNew     bool               // Advance has not seen it yet
 	heard     map[int]int        // by member: the number of the last vote that it has received
 	settled   map[*Process]bool  // peers that it has found before any other process of their member
-	awaited   map[*Process]int64 // settled peers that it is yet to hear: until when it may miss them
+	awaited   map[*Process]int64 // settled peers that it is yet to hear, and their deadlines
 	aims      map[int]aim        // by member
 	met       map[*Process]bool  // peers whose votes have arrived since the two were last apart
 	knows     map[int]bool       // machines to which a name has led it
