@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -57,19 +56,13 @@ func (d *generator) pipelined(inTransaction bool) command {
 	for {
 		c := d.command()
 		info := store.Lookup(c.args[0])
-		unfit := info != nil && info.Flags&store.Blocks != 0
-		if inTransaction {
-			unfit = hasSubcommands(c.args[0])
-		}
+		unfit := !inTransaction && info != nil && info.Flags&store.Blocks != 0
 		talks := scans(c.args) || sortedKey(c.args) != nil || isCutOff(c.args)
 		if !unfit && !talks && !slices.ContainsFunc(c.args, touchesMore) {
 			return c
 		}
 	}
 }
-
-// hasSubcommands matches commands that the store queues even with a wrong subcommand, unlike Redis.
-var hasSubcommands = regexp.MustCompile(`^(memory|object|script|xgroup|xinfo)$`).Match
 
 // itemwise compares two arrays with a comparison for each item.
 func itemwise(comparisons []comparison) comparison {
@@ -138,7 +131,7 @@ func (l *local) queue(commands [][][]byte) (burst [][][]byte, replies []reply) {
 	open, refused := false, false
 	for _, args := range commands {
 		answer := reply{kind: '+', text: "OK"}
-		_, err := store.Check(args)
+		_, err := store.CheckQueued(args)
 		switch name := string(args[0]); {
 		case name == watch:
 			watches = append(watches, l.replicas[0].Watch(l.request.Database, args[1]))

@@ -13,7 +13,7 @@ import (
 var exportCommands = []command{
 	row("replconf", -1, 0, replconf),
 	row("sync", 1, direct|untimed, export),
-	refusal("psync", -3, direct, noReplica),
+	refusal("psync", -3, abortsMulti, noReplica),
 }
 
 const noReplica = "no Redis can follow this store: copy its keys with `paxoskv export` or `redis-cli --rdb`"

@@ -29,6 +29,7 @@ const (
 	untimed                           // not for the slow log: secret, endless, or timed elsewhere
 	subscribes                        // it only changes the subscriptions: see commitSubscriptions
 	joinsBurst                        // it runs before the queued commands, and orders its reply
+	abortsMulti                       // after MULTI it is refused at once, as in Redis
 )
 
 // tables has the commands by topic.

@@ -62,10 +62,13 @@ func (c *conn) enqueue(own *command, args [][]byte, err error) error {
 	t := c.transaction
 	if own == nil && err == nil {
 		var command *store.Command
-		command, err = store.Check(args)
+		command, err = store.CheckQueued(args)
 		if err == nil {
 			t.reading = t.reading && command.OnlyReads(args)
 		}
+	}
+	if own != nil && err == nil && own.flags&abortsMulti != 0 {
+		err = own.run(c, args) // a refusal
 	}
 	before := t.bytes
 	for _, arg := range args {

@@ -66,6 +66,39 @@ func TestTransactions(t *testing.T) {
 	c.expect("MULTI => +OK\nCLIENT INFO => +QUEUED\nEXEC => _")
 }
 
+// As in Redis, a wrong subcommand or a forbidden command discards the transaction. A wrong option
+// fails by itself.
+func TestWrongSubcommandInTransaction(t *testing.T) {
+	c := startRising(t, 0, nil).dial(0)
+	const arity = " => -ERR wrong number of arguments for "
+	for _, wrong := range []string{
+		"XGROUP NOSUCH s g => -ERR unknown subcommand 'NOSUCH'. Try XGROUP HELP.",
+		"XGROUP CREATE s g" + arity + "'xgroup|create' command",
+		"XGROUP HELP x" + arity + "'xgroup|help' command",
+		"XINFO nosuch => -ERR unknown subcommand 'nosuch'. Try XINFO HELP.",
+		"XINFO groups" + arity + "'xinfo|groups' command",
+		"OBJECT nosuch a => -ERR unknown subcommand 'nosuch'. Try OBJECT HELP.",
+		"object Encoding a b" + arity + "'object|encoding' command",
+		"MEMORY nosuch => -ERR unknown subcommand 'nosuch'. Try MEMORY HELP.",
+		"MEMORY USAGE" + arity + "'memory|usage' command",
+		"SCRIPT nosuch => -ERR unknown subcommand 'nosuch'. Try SCRIPT HELP.",
+		"SCRIPT LOAD" + arity + "'script|load' command",
+		"SAVE => -ERR …", "DEBUG SLEEP 0 => -ERR …", "SHUTDOWN => -ERR …", "PSYNC ? -1 => -ERR …",
+	} {
+		c.expect("MULTI => +OK\nINCR n => +QUEUED\n" + wrong + `
+			EXEC => -EXECABORT Transaction discarded because of previous errors.
+			EXISTS n => :0
+			` + wrong)
+	}
+	c.expect(`
+		MULTI => +OK
+		INCR n => +QUEUED
+		SCRIPT FLUSH nosuch => +QUEUED
+		XINFO HELP => +QUEUED
+		EXEC => *3 :1 -ERR SCRIPT FLUSH only support SYNC|ASYNC option *3…
+	`)
+}
+
 // A client that watches again and again takes no more memory, and still notices the first change.
 func TestWatchAgain(t *testing.T) {
 	all := start(t, nil)

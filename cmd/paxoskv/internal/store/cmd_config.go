@@ -13,9 +13,11 @@ import (
 // hold for all replicas.
 var settingCommands = []commandRow{
 	{"config", -2, 0, 0, 0, 0, configure},
-	{"memory", -2, Reads, 0, 0, 0, subcommands{sub("usage", -3, 0, memoryUsage,
-		"<key> [SAMPLES <n>]: the bytes that a key counts towards maxmemory.")}.run},
+	{"memory", -2, Reads, 0, 0, 0, memorySubcommands.run},
 }
+
+var memorySubcommands = subcommands{sub("usage", -3, 0, memoryUsage,
+	"<key> [SAMPLES <n>]: the bytes that a key counts towards maxmemory.")}
 
 // Settings are what CONFIG SET has changed.
 type Settings struct {

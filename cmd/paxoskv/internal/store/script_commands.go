@@ -5,7 +5,6 @@ import (
 	"crypto/sha1"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -202,18 +201,15 @@ func (c *call) eval(byHash, readOnly bool) error {
 	})
 }
 
-// scriptArities has the numbers of arguments of SCRIPT with its subcommands; -n: n or more.
-var scriptArities = map[string]int{"load": 3, "exists": -3, "flush": -2, "kill": 2, "debug": 3,
-	"help": 2}
+var scriptArities = arities{"load": 3, "exists": -3, "flush": -2, "kill": 2, "debug": 3, "help": 2}
 
 func manageScripts(c *call) error {
 	if c.inScript {
 		return errScriptRefused
 	}
-	name := strings.ToLower(string(c.args[1]))
-	arity, ok := scriptArities[name]
-	if ok && (arity > 0 && len(c.args) != arity || len(c.args) < -arity) {
-		return errArity("script|" + name)
+	name, err := scriptArities.check("script", c.args)
+	if err != nil {
+		return err
 	}
 	switch name {
 	case "load":
@@ -265,9 +261,6 @@ func manageScripts(c *call) error {
 	case "help":
 		c.out.Array(1)
 		c.out.Simple("SCRIPT DEBUG NO | EXISTS sha1 [sha1 ...] | FLUSH [ASYNC|SYNC] | KILL | LOAD script")
-	default:
-		text := fmt.Sprintf("ERR unknown subcommand '%.128s'. Try SCRIPT HELP.", c.args[1])
-		return redisError(text)
 	}
 	return nil
 }

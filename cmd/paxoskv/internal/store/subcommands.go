@@ -33,8 +33,7 @@ func (all subcommands) run(c *call) error {
 	}
 	name := strings.ToUpper(c.command.Name)
 	if !isWord(c.args[1], "help") {
-		return redisError(fmt.Sprintf("ERR unknown subcommand '%.128s'. Try %s HELP.", c.args[1],
-			name))
+		return errUnknownSubcommand(name, c.args[1])
 	}
 	if len(c.args) != 2 {
 		return errArity(c.command.Name + "|help")
@@ -44,6 +43,55 @@ func (all subcommands) run(c *call) error {
 		c.out.Simple(name + " " + strings.ToUpper(s.Name) + " " + s.usage)
 	}
 	return nil
+}
+
+// arities has the Command.Arity of each subcommand of one command.
+type arities map[string]int
+
+func (all subcommands) arities() arities {
+	a := arities{"help": 2}
+	for _, s := range all {
+		a[s.Name] = s.Arity
+	}
+	return a
+}
+
+// check returns the name of the subcommand that args call, or Redis's error if there is none or the
+// number of arguments is wrong.
+func (a arities) check(command string, args [][]byte) (name string, err error) {
+	name = strings.ToLower(string(args[1]))
+	arity, ok := a[name]
+	switch {
+	case !ok:
+		return "", errUnknownSubcommand(command, args[1])
+	case !(&Command{Arity: arity}).takes(len(args)):
+		return "", errArity(command + "|" + name)
+	}
+	return name, nil
+}
+
+// subcommandArities has the commands with subcommands, except CONFIG, which the server checks.
+var subcommandArities = map[string]arities{
+	"memory": memorySubcommands.arities(), "object": objectArities, "script": scriptArities,
+	"xgroup": groupSubcommands.arities(), "xinfo": streamInfoSubcommands.arities(),
+}
+
+// CheckQueued is Check for a command after MULTI. It checks the subcommand too, since a wrong one
+// must discard the transaction before any of it runs.
+func CheckQueued(args [][]byte) (*Command, error) {
+	command, err := Check(args)
+	if err != nil {
+		return nil, err
+	}
+	if a := subcommandArities[command.Name]; a != nil {
+		_, err = a.check(command.Name, args)
+	}
+	return command, err
+}
+
+func errUnknownSubcommand(command string, word []byte) error {
+	return redisError(fmt.Sprintf("ERR unknown subcommand '%.128s'. Try %s HELP.", word,
+		strings.ToUpper(command)))
 }
 
 // errOptions is Redis's error for a subcommand with wrong options.

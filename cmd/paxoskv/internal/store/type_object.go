@@ -1,10 +1,5 @@
 package store
 
-import (
-	"fmt"
-	"strings"
-)
-
 // objectHelp is the reply to OBJECT HELP.
 var objectHelp = []string{
 	"OBJECT <subcommand> <key>. The subcommands are:",
@@ -14,17 +9,14 @@ var objectHelp = []string{
 	"REFCOUNT: always 1.",
 }
 
+var objectArities = arities{"help": 2, "encoding": 3, "freq": 3, "idletime": 3, "refcount": 3}
+
 func describeValue(c *call) error {
-	name := strings.ToLower(string(c.args[1]))
-	switch name {
-	case "help", "encoding", "freq", "idletime", "refcount":
-	default:
-		return redisError(fmt.Sprintf("ERR unknown subcommand '%.128s'. Try OBJECT HELP.",
-			c.args[1]))
+	name, err := objectArities.check("object", c.args)
+	if err != nil {
+		return err
 	}
-	if isHelp := name == "help"; isHelp && len(c.args) != 2 || !isHelp && len(c.args) != 3 {
-		return errArity("object|" + name)
-	} else if isHelp {
+	if name == "help" {
 		c.out.Array(len(objectHelp))
 		for _, line := range objectHelp {
 			c.out.Simple(line)
