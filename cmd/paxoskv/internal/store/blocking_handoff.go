@@ -185,8 +185,7 @@ func (s *dataset) notifyRestored(before []Ticket) {
 			s.unparked(t)
 		}
 	}
-	s.readers.replaced = true
-	s.serveReaders()
+	s.readers.failAll()
 	for i := 0; i < Databases && s.AllReady != nil; i++ {
 		s.AllReady(i)
 	}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"errors"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,7 @@ type reader struct {
 	served chan struct{}
 	places []readerPlace // one for each stream, in the order of the arguments
 	found  []*stream     // likewise, and only with the new entries; nil until it is served
+	err    error         // the reply in place of entries
 }
 
 // readerPlace is a reader's place among those of a key, which are ordered by the id that they have.
@@ -164,6 +166,21 @@ func (q *readers) serve(s *dataset) {
 	}
 }
 
+var errSkipped = errors.New("UNBLOCKED this replica fell behind and installed a snapshot, which " +
+	"may lack entries that were deleted meanwhile: read again from the last id that you have")
+
+// failAll ends all waits with an error, after a snapshot. The skipped part of the log may have had
+// entries for any reader, even if its stream is missing both before and after.
+func (q *readers) failAll() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for p, ok := q.places.Min(); ok; p, ok = q.places.Min() {
+		q.remove(p.reader)
+		p.reader.err = errSkipped
+		close(p.reader.served)
+	}
+}
+
 // offer gives a stream's entries to the readers of its key that lack them. It appends those readers
 // to served, unless another stream has put them there.
 func (q *readers) offer(at databaseKey, s *stream, served []*reader) []*reader {
@@ -200,6 +217,10 @@ func (s *stream) tail(after streamID) *stream {
 
 // reply returns the reply of a reader that is served, with up to count entries of each stream.
 func (r *reader) reply(out Replies, count int64, tooLarge error) []byte {
+	if r.err != nil {
+		out.Error(r.err.Error())
+		return out.Buffer
+	}
 	streams := 0
 	for i, found := range r.found {
 		if found != nil {

@@ -75,14 +75,21 @@ func TestReaderIsServedAtTheWrite(t *testing.T) {
 	}
 }
 
-func TestSnapshotServesReaders(t *testing.T) {
-	ahead, behind := newClient(t), newClient(t)
-	behind.protocol = 3
-	reader := behind.follow("XREAD BLOCK 0 STREAMS s $")
-	ahead.do("XADD s 1 f a")
-	behind.restoreFrom(ahead.checkpointed())
-	if got := replyOf(reader); got != "%1 $1 s *1 *2 $3 1-0 *2 $1 f $1 a" {
-		t.Errorf("got %q", got)
+// A snapshot does not show which entries came and went before it, so a reader gets an error.
+func TestSnapshotFailsReaders(t *testing.T) {
+	for _, writes := range []string{"XADD s 1 f a; XADD s MAXLEN 1 2 f b", "XADD s 1 f a; DEL s"} {
+		ahead, behind := newClient(t), newClient(t)
+		reader := behind.follow("XREAD BLOCK 0 STREAMS s t $ $")
+		ahead.request(stepOf(writes))
+		behind.restoreFrom(ahead.checkpointed())
+		if got := replyOf(reader); !strings.HasPrefix(got, "-UNBLOCKED ") {
+			t.Errorf("after %s: got %q", writes, got)
+		}
+		reader = behind.follow("XREAD BLOCK 0 STREAMS s $")
+		behind.do("XADD s 3 f c")
+		if got := replyOf(reader); got != "*1 *2 $1 s *1 *2 $3 3-0 *2 $1 f $1 c" {
+			t.Errorf("after %s the next reader got %q", writes, got)
+		}
 	}
 }
 
