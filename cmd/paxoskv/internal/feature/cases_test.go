@@ -104,6 +104,7 @@ var cases = []struct {
 		time.Sleep(pause)
 		w.eval("note(r('publish', 'news', 'x'))")
 	}},
+	{"FinalDeletes", 0, deleteHeld},
 	{"NamedRefusals", 0, evaluates("note(redis.pcall('info').err)")},
 	{"BurstTransactions", 0, func(w *writer) {
 		note := strings.Fields(w.note("ran"))
@@ -132,6 +133,22 @@ func sized(script string) func(w *writer) {
 		w.do("CONFIG SET maxmemory 80000000")
 		w.eval(script + " note('fits')")
 		w.do("CONFIG SET maxmemory 0")
+	}
+}
+
+// deleteHeld deletes a list while its element is on the way to a client that has disconnected. The
+// client disconnects while a slow script pushes. That is a race, so there are several rounds.
+func deleteHeld(w *writer) {
+	for range 3 {
+		waiter := w.dial(len(w.processes) - 1)
+		waiter.send(strings.Fields("BLPOP held 0"))
+		time.Sleep(pause / 5)
+		w.send(w.script("for i = 1, 1e6 do end r('rpush', 'held', 'a')"), []string{"DEL", "held"})
+		time.Sleep(5 * time.Millisecond)
+		must(w.t, waiter.conn.Close())
+		w.receive(2)
+		time.Sleep(pause / 5)
+		w.eval("note(r('del', 'held'))")
 	}
 }
 

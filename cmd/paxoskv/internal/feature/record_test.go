@@ -179,7 +179,11 @@ func (c *client) send(commands ...[]string) {
 // pipe sends commands at once, and returns their replies. Errors are among the outcomes.
 func (c *client) pipe(commands ...[]string) string {
 	c.send(commands...)
-	replies := make([]string, len(commands))
+	return c.receive(len(commands))
+}
+
+func (c *client) receive(n int) string {
+	replies := make([]string, n)
 	for i := range replies {
 		var err error
 		replies[i], _, err = kvtest.ReadReply(c.in)
