@@ -31,11 +31,13 @@ func (p *Proposer) onPreVoteAnswer(now Time, m *Message, out *Outbox) {
 }
 
 // SetLearner names the learner of this proposer's node, which runs on the same loop. While that
-// may lack the state, the proposer leaves elections to others.
+// may lack the state or is no copy of it, the proposer leaves elections to others (C4).
 func (p *Proposer) SetLearner(l *Learner) {
 	p.learner = l
 	p.change.Follow(l)
-	p.election.YieldWhile(func() bool { return l.Behind() || !l.register.KnowsLow() })
+	p.election.YieldWhile(func() bool {
+		return l.Behind() || !l.register.KnowsLow() || l.register.IsAway()
+	})
 }
 
 // onHeartbeat follows the sender if its ballot is higher than this proposer's.
@@ -141,7 +143,8 @@ func (p *Proposer) stillLeads(now Time, out *Outbox) bool {
 	excused := p.window.Unchosen() == 0 || p.recovery.Fetches > 0
 	lasted := p.heartbeats.StuckFor(now, p.Counters.Chosen+uint64(p.window.Chosen()), excused)
 	// The unheard learners may just be down, so each such resignation doubles the next wait.
-	if cutOff := p.learners.CutOffFor(now); cutOff > timeout<<p.cutOffs {
+	cutOff := p.learners.CutOffFor(now, p.heartbeats.Answering(now))
+	if cutOff > timeout<<p.cutOffs {
 		lasted = cutOff
 		p.cutOffs = min(p.cutOffs+1, maxCutOffs)
 	}

@@ -99,6 +99,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.leadership(d)
 	case "take":
 		s.take(t, d)
+	case "away":
+		name := "learner " + d.CmdArgs[1].Key
+		s.roles[name].(*Learner).Away(true, s.outs[name])
 	case "leave":
 		name := d.CmdArgs[0].Key + " " + d.CmdArgs[1].Key
 		out := s.outs[name]

@@ -177,6 +177,14 @@ func (h *Heartbeats) Answers(now wire.Time, k int) bool {
 		now-h.election.Idle.SilentSince(v.Heard) < h.group.Timeout(h.group.Acceptors[k])
 }
 
+// Answering returns the acceptors that were heard recently, with or without a vote.
+func (h *Heartbeats) Answering(now wire.Time) (s wire.NodeSet) {
+	for k, id := range h.group.Acceptors {
+		s = wire.With(s, id, h.Answers(now, k))
+	}
+	return s
+}
+
 // Living returns the acceptors of the latest membership that can vote and were heard recently.
 func (h *Heartbeats) Living(now wire.Time) (s wire.NodeSet) {
 	for k, id := range h.group.Acceptors {

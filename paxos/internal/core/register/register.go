@@ -257,7 +257,7 @@ func (r *Registration) KnowsLow() bool {
 
 // SetAway sets whether trimming should go on without the learner, and tells the leader of a change.
 func (r *Registration) SetAway(away bool, out *outbox.Outbox) {
-	if away == (r.flags&wire.FlagAway != 0) {
+	if away == r.IsAway() {
 		return
 	}
 	r.flags, r.noticed = r.flags^wire.FlagAway, false
@@ -266,8 +266,11 @@ func (r *Registration) SetAway(away bool, out *outbox.Outbox) {
 	}
 }
 
+// IsAway reports what SetAway has set.
+func (r *Registration) IsAway() bool { return r.flags&wire.FlagAway != 0 }
+
 // IsBack reports whether the leader knows that the learner is no longer away.
-func (r *Registration) IsBack() bool { return r.flags&wire.FlagAway == 0 && r.noticed }
+func (r *Registration) IsBack() bool { return !r.IsAway() && r.noticed }
 
 // SetLagging sets whether the learner wants neither Accepts nor votes, since it is catching up. All
 // nodes hear of a change at the next Tick.

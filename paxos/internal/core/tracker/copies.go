@@ -76,8 +76,13 @@ func (c *Copies) minDisks() int { return min(2, wire.CopiesAmong(c.all.Len(), c.
 // change both the old and the new voters need their copies, unless the old ones are retired.
 func (c *Copies) Missing(have wire.NodeSet) int {
 	have &^= c.Excused
-	before := c.group.Nodes(c.group.Open(c.window.Low()))
-	return max(0, -c.surplus(before, have), -c.surplus(c.group.NodesNow, have))
+	return c.missingFrom(c.group.Open(c.window.Low()), have)
+}
+
+// missingFrom returns how many learners the voters of instance i and of all later ones need, in
+// addition to have.
+func (c *Copies) missingFrom(i wire.Instance, have wire.NodeSet) int {
+	return max(0, -c.surplus(c.group.Nodes(i), have), -c.surplus(c.group.NodesNow, have))
 }
 
 // FewHolders returns how many learners can send a complete snapshot, if only one of them must have

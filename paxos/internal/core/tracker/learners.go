@@ -258,14 +258,23 @@ func (t *Learners) Shortfall() int {
 }
 
 // CutOffFor returns how long the leader has been stalled for lack of copies that another leader may
-// have: the learners that it does not hear would make enough without its own. Otherwise it is 0.
-func (t *Learners) CutOffFor(now wire.Time) wire.Time {
+// have: the learners that it is cut off from would make enough without its own. Otherwise it is 0.
+// answering is the nodes whose acceptors answer the leader.
+func (t *Learners) CutOffFor(now wire.Time, answering wire.NodeSet) wire.Time {
 	if t.Slow.since == 0 || t.Shortfall() == 0 {
 		return 0
 	}
-	unheard := t.Copies.all &^ wire.SetOfAll(t.Leases.Live())
-	others := (t.Leases.counting(0) | unheard) &^ wire.SetOf(t.group.ID)
-	if t.Copies.Missing(others) > 0 {
+	c := &t.Copies
+	unheard := c.all &^ wire.SetOfAll(t.Leases.Live())
+	// A learner also sends FlagAway if it hears no leader. Only its acceptor can rule that out.
+	unreached := c.Excused &^ answering
+	copies := t.Leases.counting(0) &^ c.Excused
+	own := wire.SetOf(t.group.ID)
+	open := t.group.Open(t.window.Low())
+	if from := t.group.Membership.From; t.Leases.counting(from)&^own != 0 {
+		open = from // that learner's node would retire the old voters (M9)
+	}
+	if c.missingFrom(open, (copies|unheard|unreached)&^own) > 0 {
 		return 0
 	}
 	return now - t.Slow.since

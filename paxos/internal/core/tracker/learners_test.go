@@ -22,3 +22,27 @@ func TestEvictionKeepsEnoughCopies(t *testing.T) {
 		t.Errorf("%d learners evicted and %d missing, want 1 and 0", evicted, l.Shortfall())
 	}
 }
+
+// Node 4 replaces node 3 from instance 100 on. Leader 1 is no copy, and node 2 does not answer it.
+// Node 3 answers, but is no copy either, so the old voters have too few under any leader.
+func TestCutOffFromTheNewVoters(t *testing.T) {
+	for delivered, want := range map[wire.Instance]wire.Time{99: 0, 100: 9} {
+		nodes := []wire.NodeID{1, 2, 3, 4}
+		m := wire.Members{Acceptors: nodes, Learners: nodes, Durable: true}
+		g := group.NewView(1, &m, nil, 1, group.Timers{Lease: 1e9})
+		g.Membership.From = 100
+		g.NodesBefore = wire.SetOfAll(nodes[:3])
+		g.NodesNow = wire.SetOfAll([]wire.NodeID{1, 2, 4})
+		l := NewLearners(&g, &window.Window{}, EvictionPolicy{})
+		l.Lead(0)
+		for _, id := range nodes[:3] {
+			l.Note(&wire.Message{From: id, Flags: wire.FlagAway})
+		}
+		l.Leases.Of[4].Delivered = delivered
+		l.Slow.since = 1
+		answering := wire.SetOfAll([]wire.NodeID{1, 3, 4})
+		if got := l.CutOffFor(10, answering); got != want {
+			t.Errorf("node 4 has delivered %d: cut off for %d, want %d", delivered, got, want)
+		}
+	}
+}
