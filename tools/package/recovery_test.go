@@ -136,6 +136,12 @@ func (s *store) awaitFiles(pattern string) {
 // endlessLines is the number of commands below "A command that never ends".
 const endlessLines = 6
 
+// Even level 0 limits the steps of a script's own code, so the endless one calls a slow command.
+const (
+	manyKeys      = `EVAL "for i=1,20000 do redis.call('SET','user:'..i,i) end return 1" 0`
+	endlessScript = `EVAL "while #redis.call('KEYS','job:*')==0 do end" 0`
+)
+
 // stalledAt finds the instance in the status of a stalled replica.
 var stalledAt = regexp.MustCompile(`--before (\d+)`)
 
@@ -148,11 +154,10 @@ func TestLongCommandThatNeverEnds(t *testing.T) {
 	s.options = "--hold-level"
 	s.start(1, 2, 3)
 	s.expect(1, "EXISTS user:1", ":0")
-	s.expect(1, `EVAL "for i=1,20000 do redis.call('SET','user:'..i,i) end return 1" 0`, ":1")
+	s.expect(1, manyKeys, ":1")
 	filled := s.status("paxoskv-1").Learners[0].Watermark
 	// The script is longer than a value, so it goes in parts, in several instances.
-	defer s.send(1, `EVAL "while #redis.call('KEYS','job:*')==0 do end" 0 `+
-		strings.Repeat("x", 30000)).Close()
+	defer s.send(1, endlessScript+" "+strings.Repeat("x", 30000)).Close()
 	awaitWedged := func(id int) {
 		s.eventually("PING gets BUSY", func() bool { // on a slow machine for the first script too
 			var at uint64

@@ -123,10 +123,13 @@ func TestLongCommandThatNeverEndsWithPeers(t *testing.T) {
 	m := newMachines(t, "wedge", 3, netlab.HostSpec{})
 	t.Parallel()
 	auth := m.installStore("PAXOSKV_HOLD_LEVEL=true")
-	m.expect(1, auth+"SET k four", "+OK")
+	m.expect(1, auth+manyKeys, ":1")
+	for id := 2; id <= 3; id++ { // no replica is still busy with that script
+		m.expect(id, auth+"DBSIZE", ":20000")
+	}
 	client, err := m.dialStore(1)
 	must(t, err)
-	_, err = fmt.Fprint(client, auth+`EVAL "while true do end" 0`+"\r\n")
+	_, err = fmt.Fprint(client, auth+endlessScript+"\r\n")
 	must(t, err)
 	var instance string
 	for id := 1; id <= 3; id++ {
@@ -150,6 +153,6 @@ func TestLongCommandThatNeverEndsWithPeers(t *testing.T) {
 	}
 	for id := 1; id <= 3; id++ {
 		m.expect(id, auth+"SET after 1", "+OK")
-		m.expect(id, auth+"STRLEN k", ":4")
+		m.expect(id, auth+"DBSIZE", ":20001")
 	}
 }
