@@ -95,6 +95,28 @@ func fourHosts() *measurement {
 	return m
 }
 
+// No set-up forces zero-copy, which has a bug in some drivers: each node chooses its mode.
+func TestSetupsLeaveTheModeToTheNodes(t *testing.T) {
+	m := fourHosts()
+	m.adapt()
+	for _, s := range m.setups {
+		jobs, err := m.jobs(s, m.Cluster.Load)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, j := range jobs {
+			f, _, err := cluster.Parse(clusterFile, j.Cluster)
+			if err != nil {
+				t.Fatal(err)
+			}
+			flags := fmt.Sprint(j.Args, m.recipe(m.hosts[0], s))
+			if f.Mode != cluster.ModeAuto || strings.Contains(flags, "--mode") {
+				t.Errorf("%s: %s has mode %q and %s", s.series, j.Name, f.Mode, flags)
+			}
+		}
+	}
+}
+
 // A veth cannot be polled, so no test with hosts runs these set-ups.
 func TestOnlySetupsThatPollDeferInterrupts(t *testing.T) {
 	m := fourHosts()

@@ -17,7 +17,7 @@ import (
 
 // Modes that Config may ask for. Port.Info says which one the port got.
 const (
-	ModeAuto     = "auto"     // zero-copy if the driver has it, else copy
+	ModeAuto     = "auto"     // zero-copy if the driver has it without a known bug, else copy
 	ModeZeroCopy = "zerocopy" // zero-copy with a native program, or an error
 	ModeCopy     = "copy"     // the kernel copies each packet
 )

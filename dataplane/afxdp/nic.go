@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/internal/dataplane/quirk"
 	"wirepaxos/internal/ethtool"
 	"wirepaxos/internal/netlist"
 )
@@ -41,6 +42,7 @@ type nic struct {
 	rxStep        int      // netdev.Sysfs.RxStep; 0: 1
 	rxRing        int      // descriptors of the NIC's RX ring, if it may have zero-copy
 	virtioMissing []string // QEMU options that virtio is missing for zero-copy
+	zeroCopyBug   string   // quirk.ZeroCopyBug
 	numaNode      int      // of the device, or anyNode
 }
 
@@ -108,6 +110,7 @@ func (n *nic) readDriver() {
 	features, segments, err := featuresOf(n.index)
 	n.features, n.hasFeatures, n.segments = features, err == nil, segments
 	n.driver, _ = driverOf(n.name)
+	n.zeroCopyBug = quirk.ZeroCopyBug(n.driver)
 	n.rxRing = rxRingOf(n)
 	n.numaNode = anyNode
 	files, err := netdev.OpenSysfs(n.name, n.index)

@@ -63,7 +63,7 @@ func (n *nic) largestMTU(cellSize int) int {
 
 // bindFlags returns the flags of bind(2) for a mode ("XDP_COPY and XDP_ZEROCOPY bind flags").
 // Without flags the kernel uses zero-copy if the driver has it. note says why "auto" asks for less
-// than the driver has.
+// than the driver has, or warns of the bug of a zero-copy that is forced.
 //
 // A generic program sees copies of packets and cannot redirect them to a zero-copy socket.
 func bindFlags(c *Config, s *steering, n *nic) (flags uint16, note string, refused *Error) {
@@ -72,9 +72,17 @@ func bindFlags(c *Config, s *steering, n *nic) (flags uint16, note string, refus
 		return 0, "", fault(ErrNoZeroCopy, errors.New(s.whyGeneric),
 			"zero-copy needs native XDP: use mode %q or %q", ModeAuto, ModeCopy)
 	case c.Mode == ModeZeroCopy:
-		return unix.XDP_ZEROCOPY, "", n.checkZeroCopy(c.CellSize)
+		if n.zeroCopyBug != "" {
+			note = fmt.Sprintf("%s: use mode %q", n.zeroCopyBug, ModeAuto)
+		}
+		return unix.XDP_ZEROCOPY, note, n.checkZeroCopy(c.CellSize)
 	case c.Mode == ModeCopy || !s.native:
 		return unix.XDP_COPY, "", nil
+	case n.zeroCopyBug != "":
+		if n.features.ZeroCopy() {
+			note = "no zero-copy: " + n.zeroCopyBug
+		}
+		return unix.XDP_COPY, note, nil
 	case n.mtu > n.largestMTU(c.CellSize):
 		if n.features&netdev.XSKZeroCopy != 0 {
 			note = fmt.Sprintf("no zero-copy: packets of MTU %d do not fit UMEM chunks of %d bytes",

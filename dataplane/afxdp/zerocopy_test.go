@@ -58,6 +58,34 @@ func TestBindFlags(t *testing.T) {
 	}
 }
 
+// Only mode "zerocopy" gets a zero-copy that has a bug. The note names the bug, not a lesser cause.
+func TestBindFlagsWithABug(t *testing.T) {
+	const copies = "no zero-copy: a bug"
+	for name, c := range map[string]struct {
+		mode   string
+		change func(n *nic)
+		flags  uint16
+		note   string
+	}{
+		"auto":   {ModeAuto, func(*nic) {}, unix.XDP_COPY, copies},
+		"copy":   {ModeCopy, func(*nic) {}, unix.XDP_COPY, ""},
+		"forced": {ModeZeroCopy, func(*nic) {}, unix.XDP_ZEROCOPY, `a bug: use mode "auto"`},
+		"jumbo":  {ModeAuto, func(n *nic) { n.mtu = jumbo }, unix.XDP_COPY, copies},
+		"a kernel before zero-copy": {ModeAuto, func(n *nic) { n.features &^= netdev.XSKZeroCopy },
+			unix.XDP_COPY, ""},
+		"unknown features": {ModeAuto, func(n *nic) { n.features, n.hasFeatures = 0, false },
+			unix.XDP_COPY, ""},
+	} {
+		n := virtio(c.change)
+		n.zeroCopyBug = "a bug"
+		flags, note, err := bindFlags(&Config{Mode: c.mode, CellSize: SmallCell},
+			&steering{native: true}, n)
+		if flags != c.flags || note != c.note || err != nil {
+			t.Errorf("%s: flags %#x, note %q, %v", name, flags, note, err)
+		}
+	}
+}
+
 // In zero-copy mode a long packet has as many cells as the driver takes.
 func TestBindFlagsOfLongPackets(t *testing.T) {
 	for _, c := range []struct {

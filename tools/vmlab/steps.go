@@ -72,6 +72,9 @@ func allSteps() []script.Step {
 			"quiet", "the system calls of a replica's loop under load", "TestQuiet", program),
 		nicStep(hub, "busypoll", "zero-copy sockets do not busy-poll a driver that would stall, and "+
 			"the README's lines say so", "TestBusyPoll|TestREADMEWithoutPolling", program, readme),
+		nicStep(hub, "auto", "mode auto avoids the zero-copy of the virtio_net module, and the "+
+			"README's lines busy-poll", "TestAutoAvoidsTheBug|TestREADMEInCopyMode", program,
+			readme),
 		queues,
 		nicStep(wire, "queue", "a queue that does not exist is refused", "TestQueueThatDoesNotExist"),
 		nicStep(wire, "plain",

@@ -143,7 +143,7 @@ func (e *exam) candidates() {
 
 func bestMode(x *nic.XDP) string {
 	switch {
-	case x.ZeroCopy:
+	case x.ZeroCopy && x.Bug == "":
 		return "zero-copy"
 	case x.Native:
 		return "copy mode"

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/internal/dataplane/netdev"
 )
 
@@ -68,7 +67,7 @@ func (e *exam) whyNoPolling(n *NIC, i *seen, queue int) (why, fix string) {
 		p = i.polling(queue)
 	}
 	mayHaveZeroCopy := !i.XDP.Known || e.hasZeroCopy(n, i)
-	p.ZeroCopy = mayHaveZeroCopy && n.Mode != afxdp.ModeCopy
+	p.ZeroCopy = mayHaveZeroCopy && i.XDP.AllowsZeroCopy(n.Mode)
 	p.Sleeps = n.Sleeps
 	if o := p.Obstacle(); o != nil {
 		fix = pollingOff

@@ -40,7 +40,7 @@ func (e *exam) mtu(n *NIC, i *seen) {
 	}
 	e.doubtIfNoted(i.Unread.Driver, ethtoolAdvice("-i", i.Name))
 	e.doubtIf(i.unread.sysfs, fileAdvice) // for RxStep
-	if !i.XDP.Known && i.MTU > limit && n.Mode != afxdp.ModeCopy {
+	if !i.XDP.Known && i.MTU > limit && i.XDP.AllowsZeroCopy(n.Mode) {
 		e.doubtIf(errors.New(tooLong+"; this kernel does not say whether the driver has it"), fix)
 	}
 	switch {
@@ -50,7 +50,7 @@ func (e *exam) mtu(n *NIC, i *seen) {
 			"refuses a native program beyond %d", i.MTU, i.Driver, nativeMTU),
 			fmt.Sprintf("ip link set dev %s mtu 1500", n.Interface))
 	case i.MTU > limit && (n.Mode == afxdp.ModeZeroCopy ||
-		n.Mode != afxdp.ModeCopy && e.hasZeroCopy(n, i)):
+		i.XDP.AllowsZeroCopy(n.Mode) && e.hasZeroCopy(n, i)):
 		bad(what, tooLong, fix)
 	case cell > e.need.cellFor(n) && i.needsPageChunks():
 		e.green(what, fmt.Sprintf("%d, with UMEM chunks of %d bytes, which %s needs for zero-copy",

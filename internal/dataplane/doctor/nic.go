@@ -238,30 +238,20 @@ func (e *exam) mode(n *NIC, i *seen) {
 			noZeroCopyAdvice)
 	case !e.hasZeroCopy(n, i) && wantsCopy:
 		e.green(what, driver+": copy mode, as asked for")
+	case i.XDP.Bug != "" && !wantsZeroCopy:
+		e.green(what, "copy mode, since "+i.XDP.Bug)
 	case !e.hasZeroCopy(n, i):
 		why, fix := e.noZeroCopy(i)
 		bad(what, why+": the kernel copies every packet", fix)
-	case e.isVirtioModule(driver) && wantsCopy:
-		e.green(what, driver+": copy mode, which is safe where virtio_net is a module")
-	case e.isVirtioModule(driver):
-		e.yellow(what, driver+" as a module has a bug in zero-copy: it may lose frames or break the "+
-			"device", "mode = \"copy\" in the cluster file, or --mode copy; or a kernel with "+
-			"CONFIG_VIRTIO_NET=y")
+	case i.XDP.Bug != "":
+		e.yellow(what, "zero-copy is forced, but "+i.XDP.Bug,
+			"mode = \"auto\" in the cluster file, or --mode auto; or build the driver into the kernel")
 	case wantsCopy:
 		e.yellow(what, driver+" has zero-copy, and mode is copy",
 			"mode = \"auto\" or \"zerocopy\" in the cluster file")
 	default:
 		e.green(what, driver+": native XDP and zero-copy")
 	}
-}
-
-// isVirtioModule reports whether the driver is virtio_net, loaded as a module. Its zero-copy sends
-// a header that is a variable of the module (xsk_hdr), and maps it for the device as if it lay in
-// the kernel's linear memory. With kernel 7.3 the device read past the end of a small machine's
-// memory and broke.
-func (e *exam) isVirtioModule(driver string) bool {
-	_, loaded := e.read("/sys/module/virtio_net/initstate") // only modules have this file
-	return driver == "virtio_net" && loaded
 }
 
 // takeOff returns how to detach the program. `ip link` needs the mode: by default it looks only in

@@ -271,16 +271,7 @@ func TestNICFindings(t *testing.T) {
 
 // Findings that also depend on the kernel, or on the rest of the Need.
 func TestMoreNICFindings(t *testing.T) {
-	const module = "/sys/module/virtio_net/initstate"
 	for _, c := range []finding{
-		{"virtio_net as a module", func(m *machine, _ *Need) {
-			m.nic.Driver, m.files[module] = "virtio_net", "live\n"
-		}, "eth1 mode", Yellow, "a bug in zero-copy", "mode = \"copy\""},
-		{"virtio_net as a module, copy mode", func(m *machine, n *Need) {
-			m.nic.Driver, m.files[module], n.NICs[0].Mode = "virtio_net", "live\n", "copy"
-		}, "eth1 mode", Green, "safe", ""},
-		{"another driver beside that module", write(module, "live\n"), "eth1 mode", Green,
-			"zero-copy", ""},
 		{"a kernel too old for zero-copy", func(m *machine, n *Need) {
 			m.nic.Driver, m.nic.XDP, n.NICs[0].Mode = "virtio_net", copyOnly, "zerocopy"
 			m.files["/proc/sys/kernel/osrelease"] = "6.12.1\n"
@@ -311,6 +302,45 @@ func TestMoreNICFindings(t *testing.T) {
 		}, "eth1 MTU", Green, "several buffers", ""},
 	} {
 		t.Run(c.name, c.check)
+	}
+}
+
+// With a bug in zero-copy, the doctor expects copy mode unless zero-copy is forced. It advises
+// nothing that only zero-copy needs.
+func TestZeroCopyBug(t *testing.T) {
+	with := func(mode string, change func(*machine, *Need)) func(*machine, *Need) {
+		return func(m *machine, n *Need) {
+			change(m, n)
+			m.nic.Driver, m.nic.XDP.Bug, n.NICs[0].Mode = "virtio_net", "a bug", mode
+		}
+	}
+	nothing := func(*machine, *Need) {}
+	lacks := func(m *machine, _ *Need) {
+		m.nic.XDP = copyOnly
+		m.nic.XDP.Lacks = []string{"iommu_platform=on"}
+	}
+	polls := func(m *machine, n *Need) { polling(0, 0)(&m.nic, &m.settings, &n.NICs[0]) }
+	for _, c := range []finding{
+		{"auto", with("auto", nothing), "eth1 mode", Green, "copy mode, since a bug", ""},
+		{"no mode", with("", nothing), "eth1 mode", Green, "copy mode, since a bug", ""},
+		{"copy", with("copy", nothing), "eth1 mode", Green, "copy mode", ""},
+		{"forced", with("zerocopy", nothing), "eth1 mode", Yellow, "a bug", "--mode auto"},
+		{"an option is missing", with("auto", lacks), "eth1 mode", Green, "a bug", ""},
+		{"forced, an option is missing", with("zerocopy", lacks), "eth1 mode", Red, "lacks",
+			"iommu_platform=on"},
+		{"long frames", with("auto", longFrames(9000, 1)), "eth1 MTU", Green, "9000", ""},
+		{"busy polling", with("auto", polls), "eth1 busy polling", Green, "deferred", ""},
+	} {
+		t.Run(c.name, c.check)
+	}
+	m, n := soundMachine(), cluster()
+	with("zerocopy", polls)(m, n)
+	l := Examine(n, m.source(t)).line(t, "eth1 busy polling")
+	if !strings.Contains(l.Text, "another NAPI instance") {
+		t.Errorf("forced zero-copy cannot poll: %v", l)
+	}
+	if got := bestMode(&m.nic.XDP); got != "copy mode" {
+		t.Errorf("the list of NICs says %q", got)
 	}
 }
 

@@ -70,6 +70,8 @@ func (x *XDP) String() string {
 		return "unknown"
 	case !x.Native:
 		return "generic only: the driver reports no XDP for sockets"
+	case x.ZeroCopy && x.Bug != "":
+		return "native, copy by default: " + x.Bug + features
 	case x.ZeroCopy:
 		return "native, zero-copy" + features
 	case len(x.Lacks) > 0:

@@ -9,7 +9,9 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/internal/dataplane/quirk"
 	"wirepaxos/internal/ethtool"
 	"wirepaxos/internal/uplink"
 )
@@ -37,7 +39,7 @@ type driver interface {
 	napiSetting(queue int, file string) (int, error) // netdev.NAPISetting
 	setNAPISetting(queue int, file string, value int) error
 
-	polling(queue int) netdev.Polling // for a socket in zero-copy mode, if the driver has that
+	polling(queue int) netdev.Polling // for a socket in mode "auto"
 	holders() ([]Holder, error)
 	hasOtherSockets() bool
 	hasProgram() bool // any XDP program
@@ -119,9 +121,9 @@ func (k *kernel) setNAPISetting(queue int, file string, value int) error {
 
 func (k *kernel) polling(queue int) netdev.Polling {
 	p := netdev.ReadPolling(k.link.Name, k.link.Index, queue)
-	features, _, err := netdev.XDP(k.link.Index)
-	mayHaveZeroCopy := err != nil || features.ZeroCopy()
-	p.ZeroCopy = mayHaveZeroCopy && len(k.sysfs.VirtioLacks()) == 0
+	x, _ := readXDP(k.link.Index) // x.Known is false after an error
+	x.Bug = quirk.ZeroCopyBug(p.Driver)
+	p.ZeroCopy = x.AllowsZeroCopy(afxdp.ModeAuto) && len(k.sysfs.VirtioLacks()) == 0
 	return p
 }
 

@@ -21,6 +21,7 @@ const InterfaceFields = `
   xdp.lacks                       options that a virtual machine's NIC lacks for zero-copy (QEMU)
   xdp.features                    the kernel's words: "basic", "redirect", "xsk-zerocopy", ...
   xdp.zero_copy_max_segments      buffers of one zero-copy packet
+  xdp.zero_copy_bug               why mode "auto" avoids the driver's zero-copy, or ""
   program                         null: no XDP program is attached
   program.id, program.name
   program.ours                    roles share it

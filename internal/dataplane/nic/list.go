@@ -11,6 +11,7 @@ import (
 
 	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/internal/dataplane/quirk"
 	"wirepaxos/internal/ethtool"
 	"wirepaxos/internal/netlist"
 	"wirepaxos/internal/uplink"
@@ -85,6 +86,24 @@ type XDP struct {
 	Lacks       []string `json:"lacks"` // missing virtio options for zero-copy
 	Features    []string `json:"features"`
 	MaxSegments int      `json:"zero_copy_max_segments"`
+	Bug         string   `json:"zero_copy_bug"` // quirk.ZeroCopyBug
+}
+
+// AllowsZeroCopy reports whether a port in that mode may get zero-copy. It may if the driver's
+// features are unknown. The mode "" is afxdp.ModeAuto.
+func (x *XDP) AllowsZeroCopy(mode string) bool {
+	avoidsBug := x.Bug != "" && mode != afxdp.ModeZeroCopy
+	if mode == afxdp.ModeCopy || avoidsBug {
+		return false
+	}
+	return x.ZeroCopy || !x.Known
+}
+
+// readXDP returns what the kernel reports of an interface, and why it is unknown.
+func readXDP(index int) (XDP, error) {
+	features, segments, err := netdev.XDP(index)
+	return XDP{Known: err == nil, Native: features.Native(), ZeroCopy: features.ZeroCopy(),
+		Features: features.Names(), Lacks: []string{}, MaxSegments: segments}, err
 }
 
 // List describes the named interfaces of the calling thread's network namespace, or all of them but
@@ -137,11 +156,11 @@ func describe(l netlink.Link, d Dirs) Interface {
 		i.Notes = append(i.Notes, err.Error())
 		return err.Error()
 	}
-	features, segments, err := netdev.XDP(a.Index)
+	var err error
+	i.XDP, err = readXDP(a.Index)
 	note(err)
-	i.XDP = XDP{Known: err == nil, Native: features.Native(), ZeroCopy: features.ZeroCopy(),
-		Features: features.Names(), Lacks: []string{}, MaxSegments: segments}
 	i.readDriver(a, note)
+	i.XDP.Bug = quirk.ZeroCopyBug(i.Driver)
 	i.Program, err = afxdp.ProgramOn(a.Index, d.pins(a.Index))
 	i.Unread.Program = note(err)
 	holders, err := Holders(a.Index, a.NumRxQueues)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -186,5 +187,31 @@ func TestInterruptsAreMovedOffAgain(t *testing.T) {
 	must(t, w.retune(0, false))
 	if w.irqs[40] != "0-3" || w.irqs[41] != "2-3" {
 		t.Errorf("after the restore the interrupts have the cores %v", w.irqs)
+	}
+}
+
+// `nic tune --busy-poll` and the doctor expect zero-copy only where a port may take it.
+func TestAllowsZeroCopy(t *testing.T) {
+	const bug = "a bug"
+	for _, c := range []struct {
+		xdp          XDP
+		auto, forced bool
+		text         string
+	}{
+		{XDP{Known: true, Native: true, ZeroCopy: true}, true, true, "native, zero-copy"},
+		{XDP{Known: true, Native: true, ZeroCopy: true, Bug: bug}, false, true, "default: " + bug},
+		{XDP{Known: true, Native: true, Bug: bug}, false, false, "copy only"},
+		{XDP{}, true, true, "unknown"},
+		{XDP{Bug: bug}, false, true, "unknown"},
+	} {
+		for mode, want := range map[string]bool{"": c.auto, "auto": c.auto, "zerocopy": c.forced,
+			"copy": false} {
+			if got := c.xdp.AllowsZeroCopy(mode); got != want {
+				t.Errorf("%+v in mode %q: %t", c.xdp, mode, got)
+			}
+		}
+		if got := c.xdp.String(); !strings.Contains(got, c.text) {
+			t.Errorf("%+v is %q, want %q", c.xdp, got, c.text)
+		}
 	}
 }

@@ -3,7 +3,10 @@
 package quirk
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 
 	"wirepaxos/internal/dataplane/netdev"
 )
@@ -39,3 +42,26 @@ func NeedsPageChunks(driver string, zeroCopy bool) bool { return driver == "ena"
 // and on again afterwards (bnxt_fix_features in bnxt.c, virtnet_xdp_set in virtio_net.c). Other
 // drivers refuse the program, or leave them off.
 func PausesOffloads(driver string) bool { return driver == "bnxt_en" || driver == "virtio_net" }
+
+// ZeroCopyBug returns why the driver's zero-copy is unsafe on this machine, or "". A port then uses
+// zero-copy only if its mode demands it.
+//
+// virtio_net sends a header that is a variable of the driver (xsk_hdr in virtio_net.c), and maps it
+// for the device as if it lay in the kernel's image. If the driver is a module, the device reads
+// other memory, or none. That holds from Linux 6.13 to at least 7.3.
+func ZeroCopyBug(driver string) string { return zeroCopyBug(os.DirFS("/sys/module"), driver) }
+
+func zeroCopyBug(modules fs.FS, driver string) string {
+	if driver != "virtio_net" || isBuiltIn(modules, driver) {
+		return ""
+	}
+	return "virtio_net as a module has a bug in zero-copy that can lose frames or break the device"
+}
+
+// isBuiltIn reports whether sysfs shows that a driver with parameters is part of the kernel's
+// image. Such a driver has a folder, but only a module has the file initstate in it.
+func isBuiltIn(modules fs.FS, driver string) bool {
+	_, folderErr := fs.Stat(modules, driver)
+	_, stateErr := fs.Stat(modules, driver+"/initstate")
+	return folderErr == nil && errors.Is(stateErr, fs.ErrNotExist)
+}

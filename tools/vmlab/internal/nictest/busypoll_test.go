@@ -27,6 +27,7 @@ func TestBusyPoll(t *testing.T) {
 	for mode, want := range map[string]string{
 		afxdp.ModeZeroCopy: "without effect",
 		afxdp.ModeCopy:     "prefer",
+		afxdp.ModeAuto:     "prefer",
 	} {
 		t.Run(mode, func(t *testing.T) {
 			a, b := openPolling(t, na, nb, mode)

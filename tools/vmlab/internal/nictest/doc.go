@@ -14,7 +14,8 @@
 // bogus descriptor or out of resources" and the device is dead; if there is, it takes whatever is
 // there for a header, and drops or changes packets. vmlab gives the machine 2 GiB and the kernel
 // only the lower half (mem=1G, nokaslr), so that the device reads zeros, which is right. On other
-// machines such a NIC is not fit for use.
+// machines such a NIC is not fit for zero-copy. So mode "auto" takes copy mode (quirk.ZeroCopyBug),
+// and the tests that need zero-copy name it.
 //
 // Lines "figure NAME NUMBER" and "got MODE: TEXT" are results for vmlab.
 package nictest

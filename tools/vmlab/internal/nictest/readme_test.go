@@ -144,26 +144,48 @@ func TestRetune(t *testing.T) {
 	h.expectPolling(h.start(h.line("replica", h)))
 }
 
-// On virtio_net the README's lines defer nothing, and say why the loops do not poll. The guest has
-// two cores, so the loops take core 1, as the manual says for one machine.
+// runOnTwoCores runs the README's lines for a replica and a client, with more flags. The guest has
+// two cores, so the loops take core 1, as the manual says for one machine. It returns what the
+// client and `admin status` print, each on one line.
+func runOnTwoCores(replica, client *host, flags string) (result, status string) {
+	for _, h := range []*host{replica, client} {
+		h.tune()
+		if h.deferral(0) == 0 {
+			h.t.Errorf("%s: `nic tune` defers nothing, although copy mode can poll", h.nic)
+		}
+	}
+	onCoreOne := strings.NewReplacer("--core 2", "--core 1").Replace
+	replica.start(onCoreOne(replica.line("replica", replica)) + flags)
+	replica.awaitWell()
+	result = client.run(onCoreOne(client.line("client", replica)) + " --steps 1" + flags)
+	status = replica.run(replica.line("admin status"))
+	return strings.Join(strings.Fields(result), " "), strings.Join(strings.Fields(status), " ")
+}
+
+// On the virtio_net module the README's lines busy-poll in copy mode, and say why they copy.
+func TestREADMEInCopyMode(t *testing.T) {
+	hosts := newHosts(t)
+	replica, client := hosts[0], hosts[1]
+	for _, h := range hosts { // a loop that spins would keep the other from polling
+		h.env = []string{"WIREPAXOS_IDLE=yield"}
+	}
+	result, _ := runOnTwoCores(replica, client, "")
+	expect(t, result, moduleBug)
+	p := replica.port()
+	deferral := replica.deferral(0)
+	if p.BusyPoll != "prefer" || p.Mode != afxdp.ModeCopy || deferral == 0 {
+		t.Errorf("deferred by %v: %+v", deferral, p)
+	}
+}
+
+// With forced zero-copy on virtio_net, the loops end the deferral and say why they do not poll.
 func TestREADMEWithoutPolling(t *testing.T) {
 	const cause = "sends in another NAPI instance"
 	hosts := newHosts(t)
 	replica, client := hosts[0], hosts[1]
-	onCoreOne := strings.NewReplacer("--core 2", "--core 1").Replace
-	for _, h := range hosts {
-		if !strings.Contains(h.tune(), cause) {
-			t.Errorf("`nic tune` does not say why it defers nothing")
-		}
-	}
-	replica.start(onCoreOne(replica.line("replica", replica)))
-	replica.awaitWell()
-	result := client.run(onCoreOne(client.line("client", replica)) + " --steps 1")
-	for _, said := range []string{result, replica.run(replica.line("admin status"))} {
-		if !strings.Contains(strings.Join(strings.Fields(said), " "), cause) {
-			t.Errorf("the cause is missing in:\n%s", said)
-		}
-	}
+	result, status := runOnTwoCores(replica, client, " --mode zerocopy")
+	expect(t, result, cause)
+	expect(t, status, cause)
 	p := replica.port()
 	deferral := replica.deferral(netdev.AnyQueue)
 	if p.BusyPoll != "without effect" || p.Mode != afxdp.ModeZeroCopy || deferral != 0 {

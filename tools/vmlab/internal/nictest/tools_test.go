@@ -52,8 +52,8 @@ func expect(t *testing.T, said string, texts ...string) {
 	}
 }
 
-// On a well configured machine doctor finds isolated cores, hugepages and zero-copy. It reports the
-// fault of the virtio_net module, and what is missing.
+// On a well configured machine doctor finds isolated cores and hugepages. It warns of the bug of
+// the virtio_net module only if zero-copy is forced. `nic list` says what a NIC lacks.
 func TestDoctor(t *testing.T) {
 	na, nb := pair(t)
 	said := succeed(t, nil, "doctor", "--json", "--interface", nb.name)
@@ -66,7 +66,7 @@ func TestDoctor(t *testing.T) {
 		t.Errorf("%d lines are red", page.Red)
 	}
 	for what, want := range map[string][2]string{"hugepages": {"green", "reserved: 64 of 2 MiB"},
-		nb.name + " mode": {"yellow", "a bug in zero-copy"},
+		nb.name + " mode": {"green", "copy mode, since virtio_net " + moduleBug},
 		nb.name + " link": {"green", "up"}, "kernel": {"green", ""},
 		"AF_XDP socket": {"green", "works"}, "XDP program": {"green", "works"}} {
 		i := slices.IndexFunc(page.Lines,
@@ -79,11 +79,11 @@ func TestDoctor(t *testing.T) {
 		}
 	}
 	succeed(t, []string{"isolated cores", "0 red"}, "doctor")
-	succeed(t, []string{nb.name + " queue", "0 red"}, "doctor", "--config", "/etc/cluster.toml",
-		"--id", "4,5")
+	succeed(t, []string{nb.name + " queue", "zero-copy is forced", "0 red"}, "doctor",
+		"--config", "/etc/cluster.toml", "--id", "4,5")
 	for without, missing := range plain(t) {
-		said, _ := program(t, "doctor", "--interface", without.name)
-		expect(t, said, missing...)
+		succeed(t, []string{"copy mode, since"}, "doctor", "--interface", without.name)
+		succeed(t, missing, "nic", "list", without.name)
 	}
 	if said, status := program(t, "doctor", "--interface", na.name+"x"); status != 1 ||
 		!strings.Contains(said, "red ") {
@@ -99,8 +99,9 @@ type listed struct {
 		Combined int `json:"combined"`
 	}
 	XDP struct {
-		Native   bool `json:"native"`
-		ZeroCopy bool `json:"zero_copy"`
+		Native   bool   `json:"native"`
+		ZeroCopy bool   `json:"zero_copy"`
+		Bug      string `json:"zero_copy_bug"`
 	}
 	Program *struct {
 		Ours   bool `json:"ours"`
@@ -123,7 +124,7 @@ func list(t *testing.T, name string) listed {
 	return all[0]
 }
 
-// `nic list` shows zero-copy, our program, and this process as the owner of the queue.
+// `nic list` shows zero-copy and its bug, our program, and this process as the owner of the queue.
 func TestNICList(t *testing.T) {
 	na, nb := pair(t)
 	c, _ := ends(na, nb, afxdp.LinkEthernet, afxdp.ModeZeroCopy)
@@ -133,6 +134,7 @@ func TestNICList(t *testing.T) {
 		l.Program == nil || !l.Program.Ours || !l.Program.Native {
 		t.Errorf("%+v", l)
 	}
+	expect(t, l.XDP.Bug, moduleBug)
 	if len(l.Holders) != 1 || l.Holders[0].Queue != 0 || len(l.Holders[0].Processes) != 1 ||
 		l.Holders[0].Processes[0].PID != os.Getpid() {
 		t.Errorf("holders %+v, want this process, %d, on queue 0", l.Holders, os.Getpid())

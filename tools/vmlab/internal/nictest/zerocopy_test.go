@@ -94,8 +94,25 @@ func TestQueueThatDoesNotExist(t *testing.T) {
 	}
 }
 
-// On a NIC without zero-copy, mode zerocopy fails and names exactly what is missing; auto uses copy
-// mode and says why.
+// moduleBug is part of every message about the bug of virtio_net, which is a module in the guest.
+const moduleBug = "as a module has a bug in zero-copy"
+
+// Mode auto takes copy mode although the NIC has zero-copy, and says why. Mode zerocopy warns.
+func TestAutoAvoidsTheBug(t *testing.T) {
+	na, nb := pair(t)
+	auto, forced := ends(na, nb, afxdp.LinkEthernet, afxdp.ModeAuto)
+	forced.Mode = afxdp.ModeZeroCopy
+	a, b := open(t, auto), open(t, forced)
+	if got := a.Info().Mode; got != afxdp.ModeCopy {
+		t.Errorf("mode auto took %q, want %q", got, afxdp.ModeCopy)
+	}
+	expect(t, a.Info().Note, "no zero-copy: ", moduleBug)
+	expect(t, b.Info().Note, moduleBug, `use mode "auto"`)
+	exchange(t, a, b)
+}
+
+// On a NIC without zero-copy, mode zerocopy fails and names exactly what is missing. Auto uses copy
+// mode and names the bug, since the missing options would not change its choice.
 func TestPlainNIC(t *testing.T) {
 	for without, missing := range plain(t) {
 		t.Run(without.name, func(t *testing.T) {
@@ -115,11 +132,11 @@ func TestPlainNIC(t *testing.T) {
 			if got := a.Info().Mode; got != afxdp.ModeCopy {
 				t.Errorf("mode auto took %q, want %q", got, afxdp.ModeCopy)
 			}
-			t.Log(a.Info().Note)
+			expect(t, a.Info().Note, moduleBug)
 			for _, option := range []string{"iommu_platform", "queue_reset"} {
 				want := slices.Contains(missing, option)
 				if strings.Contains(err.Error(), option) != want ||
-					strings.Contains(a.Info().Note, option) != want {
+					strings.Contains(a.Info().Note, option) {
 					t.Errorf("%s is missing: %v; it is told otherwise", option, want)
 				}
 			}
