@@ -8,6 +8,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/internal/dataplane/quirk"
 	"wirepaxos/internal/ethtool"
 	"wirepaxos/internal/netlist"
 	"wirepaxos/internal/portcap"
@@ -134,7 +135,7 @@ func (s *Setup) ReadMachine() {
 	}
 	s.Driver, _ = ethtool.DriverName(link.Name) // the loopback interface has none
 	features, _, err := netdev.XDP(link.Index)
-	s.HasZeroCopy = err == nil && features.ZeroCopy()
+	s.HasZeroCopy = err == nil && features.ZeroCopy() && quirk.ZeroCopyBug(s.Driver) == ""
 	queue := s.Queue
 	if s.Transport == "udp" {
 		queue = netdev.AnyQueue
