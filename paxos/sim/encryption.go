@@ -19,6 +19,7 @@ func (f *faults) drawEncryption() {
 	h.encryptAt, h.nonces = math.MaxInt, map[nonce]uint64{}
 	if r.percent(50) {
 		h.encryptAt = int(r.between(1, 9))
+		f.w.plan.file.Encrypt = false
 	} else {
 		f.w.plan.file.Encrypt = r.percent(50)
 	}

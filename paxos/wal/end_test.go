@@ -171,6 +171,15 @@ func TestEndRecordFindsALostEnd(t *testing.T) {
 			x.settle()
 			x.edit(func(b []byte) []byte { clear(b[BlockSize:]); return b })
 		},
+		"zeroed groups and note after a clean stop": func(x *onFiles) {
+			x.Close()
+			x.settle()
+			x.edit(func(b []byte) []byte { clear(b[BlockSize:]); return b })
+			block, err := x.files.ReadEnd()
+			x.must(err)
+			clear(block[endSize:])
+			x.must(x.files.WriteEnd(block))
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := newOnFiles(t)
