@@ -119,6 +119,15 @@ var shrunkHistories = []struct {
 		{afterMs: 14000, verb: moveName, at: 2, member: 3},
 		{verb: startProcess, at: 2},
 		{verb: keepQuiet}}},
+	{"a full disk that keeps the only sender's snapshot in use", 179915122403974, []step{
+		{verb: isolate, at: 2},
+		{afterMs: 1750, verb: stopProcess, at: 0},
+		{verb: unmountVolume, at: 0},
+		{afterMs: 280, verb: startProcess, at: 0},
+		{afterMs: 530, verb: fillDisk, at: 0},
+		{verb: repairLinks, at: 2},
+		{afterMs: 20, verb: startBackup, at: 3, member: 3},
+		{verb: keepQuiet}}},
 	{"new members that challenge a bare majority for ever", 179915122409421, []step{
 		{verb: killProcess, at: 2},
 		{afterMs: 790, verb: moveName, at: 3, member: 1},

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"io"
 	"sync/atomic"
@@ -34,6 +35,15 @@ func (g *sender) prefersLog(m *paxos.Message, hasState bool) bool {
 	}
 	h, cheap := g.history(m.Instance)
 	return h != nil && (cheap || !hasState)
+}
+
+// hasWaitedForLog records that a receiver wants the log while a checkpoint exists. It reports
+// whether that receiver must take the checkpoint instead: its other receiver may never be done.
+func (g *sender) hasWaitedForLog(now paxos.Time) bool {
+	o := g.snapshot
+	o.wantedAt = cmp.Or(o.wantedAt, now)
+	isInUse := now-o.askedAt <= g.rest
+	return isInUse && now-o.wantedAt > g.keep
 }
 
 // beginLog creates a snapshot without a checkpoint. follows says that the sender has delivered

@@ -179,7 +179,8 @@ func (g *sender) offer(x *Transfer, l *paxos.Learner, m *paxos.Message, out *pax
 	case fromLog && o.has(m.Instance):
 		o.announce(m.From, out)
 		return false
-	case fromLog || o.log != nil || o.isLong() || (o.write != nil) != whole:
+	case o.log != nil, o.isLong(), (o.write != nil) != whole,
+		fromLog && !(hasState && g.hasWaitedForLog(x.now)):
 		// Replace this snapshot once its receivers are done.
 		if x.now-o.askedAt > g.rest {
 			o.over.Store(true)

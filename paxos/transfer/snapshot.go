@@ -26,6 +26,7 @@ type snapshot struct {
 	log      *logPart              // nil: files[0] is a checkpoint
 	over     atomic.Bool           // nobody needs it any more
 	askedAt  paxos.Time            // last use, plus the next request's transit time
+	wantedAt paxos.Time            // when a receiver first asked for the log instead; 0: none has
 
 	// The end of the tail stays in memory, so a receiver that keeps up costs no disk.
 	next    paxos.Instance // next instance of the tail
