@@ -32,16 +32,7 @@ func TestOneBadDisk(t *testing.T) {
 			{verb: resumeLoad},
 			{afterMs: 10000, verb: resumeProcess, at: 2},
 			{verb: keepQuiet}},
-		"a disk moves while two processes are paused": {
-			{afterMs: 60, verb: pauseProcess, at: 2},
-			{verb: pauseProcess, at: 1},
-			{afterMs: 770, verb: moveDisk, at: 1, to: 3},
-			{verb: moveName, at: 3, member: 2},
-			{verb: startProcess, at: 3},
-			{verb: moveName, at: 4, member: 3},
-			{afterMs: 6960, verb: resumeProcess, at: 2},
-			{verb: resumeProcess, at: 1},
-			{verb: keepQuiet}},
+		"a disk moves while two processes are paused": movedWhilePaused(),
 		"a disk moves out of a partition": {
 			{verb: cutBothWays, at: 0, to: 2},
 			{verb: cutBothWays, at: 2, to: 1},
@@ -58,5 +49,30 @@ func TestOneBadDisk(t *testing.T) {
 				t.Errorf("%d of %d steps were judged: %v", len(r.steps), len(steps), r.Features)
 			}
 		})
+	}
+}
+
+func movedWhilePaused() []step {
+	return []step{
+		{afterMs: 60, verb: pauseProcess, at: 2},
+		{verb: pauseProcess, at: 1},
+		{afterMs: 770, verb: moveDisk, at: 1, to: 3},
+		{verb: moveName, at: 3, member: 2},
+		{verb: startProcess, at: 3},
+		{verb: moveName, at: 4, member: 3},
+		{afterMs: 6960, verb: resumeProcess, at: 2},
+		{verb: resumeProcess, at: 1},
+		{verb: keepQuiet},
+	}
+}
+
+// Without the disk lease, about one seed in eight has a read that gets an old answer.
+func TestNoOldReadBesideAMovedDisk(t *testing.T) {
+	for seed := uint64(300); seed < 340; seed++ {
+		steps := movedWhilePaused()
+		r := Run(Config{Seed: seed, Profile: ordinaryProfile(t), steps: &steps})
+		if r.Violation != nil {
+			t.Fatalf("seed %d: %v", seed, r.Violation)
+		}
 	}
 }
