@@ -40,13 +40,13 @@ var clientCommands = []command{
 		return nil
 	}),
 	clusterWide("client|list", -2, writeClients),
-	onAllClients("client|kill", -3, writeKilled),
+	clusterWide("client|kill", -3, writeKilled),
 	row("client|reply", 3, 0, setReply),
-	onAllClients("client|unblock", -3, func(out *store.Replies, _ [][]byte, answers [][]string) {
+	clusterWide("client|unblock", -3, func(out *store.Replies, _ [][]byte, answers [][]string) {
 		out.Int(sums(answers)[0])
 	}),
-	onAllClients("client|pause", -3, writeOK),
-	onAllClients("client|unpause", 2, writeOK),
+	clusterWide("client|pause", -3, writeOK),
+	clusterWide("client|unpause", 2, writeOK),
 	row("client|no-evict", 3, 0, func(c *conn, args [][]byte) error {
 		if w := word(args[2]); w != "on" && w != "off" {
 			return errSyntax

@@ -137,7 +137,6 @@ func TestPauseSparesScriptsWithoutWrites(t *testing.T) {
 	c := all.dial(0)
 	const script = `"#!lua flags=no-writes\nreturn 7"`
 	hash := strings.TrimPrefix(c.do("SCRIPT LOAD "+script), "$40 ")
-	all.expectEachOther()
 	c.expect("CLIENT PAUSE 600000 WRITE => +OK\nEVAL " + script + " 0 => :7\nMULTI => +OK\n" +
 		"EVALSHA " + hash + " 0 => +QUEUED\nEXEC => *1 :7")
 	for _, line := range []string{"EVAL return 0", "EVALSHA unknown 0", "SET a 1"} {

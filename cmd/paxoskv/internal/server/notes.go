@@ -63,7 +63,6 @@ type query struct {
 	answers   map[uint16][]string
 	changed   chan struct{} // signalled when an answer arrives or a peer times out
 	excuses   []excuse
-	needs     []uint16 // replicas to wait for even if they are considered dead
 }
 
 // excuse frees a quiet replica from answering a receiversQuery, unless it has sent a livenessQuery
@@ -175,16 +174,19 @@ func (s *Server) broadcast(notes ...[][]byte) bool {
 // ask queries the other replicas and returns their answers. It returns nil without a quorum, or if
 // the feature level does not support control messages.
 func (s *Server) ask(words ...[]byte) [][]string {
-	answers, _ := s.askAll(nil, words)
-	return answers
+	q, note := s.newQuery(words...)
+	defer s.others.forget(q)
+	if !s.broadcast(note) || !s.others.enabled.Load() {
+		return nil
+	}
+	return s.awaitAnswers(q)
 }
 
-// awaitAnswers waits for the answers to a committed query, and closes it.
+// awaitAnswers waits for the answers to a committed query.
 func (s *Server) awaitAnswers(q *query) (answers [][]string) {
 	o := &s.others
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	defer delete(o.open, q.number) // a late answer must not change q.answers
 	ctx, cancel := context.WithTimeout(s.ended, s.quorum.atLeast(o.timeout))
 	defer cancel()
 	for len(o.missing(q)) > 0 && ctx.Err() == nil {
@@ -213,7 +215,7 @@ func (o *others) missing(q *query) (nodes []uint16) {
 			nodes = append(nodes, node)
 		}
 	}
-	return append(nodes, q.unanswered()...)
+	return nodes
 }
 
 // giveUpOn marks a replica as dead, so that no query waits for it. The caller holds mu.
