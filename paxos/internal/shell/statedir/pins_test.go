@@ -1,6 +1,8 @@
 package statedir
 
 import (
+	"errors"
+	"io/fs"
 	"strings"
 	"testing"
 
@@ -83,5 +85,16 @@ func TestTwoClustersThatRan(t *testing.T) {
 		if got := textOf(foundedOn(d), keyPin); got != string(withSum(f.Charter)) {
 			t.Errorf("without the newer one it has %q", got)
 		}
+	}
+}
+
+// A recovery has begun here. Only its mark tells whether it has ended the old cluster.
+func TestUnreadableMarkDecidesNothing(t *testing.T) {
+	d := format2Disk(t, recordFile(cluster.StorageWAL))
+	leave(t, foundedOn(d), "old.toml", (&cluster.File{Cluster: 7}).Encode())
+	leave(t, foundedOn(d), keyPin, waitingPin)
+	pin, err := foundedOn(unreadableDisk{d, testBase + unpinnedEnding}).readPin()
+	if !errors.Is(err, fs.ErrPermission) {
+		t.Errorf("got %q, %v; want the error of the read", pin, err)
 	}
 }
