@@ -96,6 +96,10 @@ func TestWrongSubcommandInTransaction(t *testing.T) {
 		SCRIPT FLUSH nosuch => +QUEUED
 		XINFO HELP => +QUEUED
 		EXEC => *3 :1 -ERR SCRIPT FLUSH only support SYNC|ASYNC option *3…
+		MULTI => +OK
+		INCR n => +QUEUED
+		MEMORY STATS => +QUEUED
+		EXEC => *2 :2 -ERR unknown subcommand…
 	`)
 }
 

@@ -19,6 +19,15 @@ var settingCommands = []commandRow{
 var memorySubcommands = subcommands{sub("usage", -3, 0, memoryUsage,
 	"<key> [SAMPLES <n>]: the bytes that a key counts towards maxmemory.")}
 
+// memoryArities includes the subcommands that only Redis has. In a transaction they fail alone.
+func memoryArities() arities {
+	a := memorySubcommands.arities()
+	for _, name := range []string{"doctor", "malloc-stats", "purge", "stats"} {
+		a[name] = 2
+	}
+	return a
+}
+
 // Settings are what CONFIG SET has changed.
 type Settings struct {
 	Events       Events // notify-keyspace-events

@@ -72,7 +72,7 @@ func (a arities) check(command string, args [][]byte) (name string, err error) {
 
 // subcommandArities has the commands with subcommands, except CONFIG, which the server checks.
 var subcommandArities = map[string]arities{
-	"memory": memorySubcommands.arities(), "object": objectArities, "script": scriptArities,
+	"memory": memoryArities(), "object": objectArities, "script": scriptArities,
 	"xgroup": groupSubcommands.arities(), "xinfo": streamInfoSubcommands.arities(),
 }
 
