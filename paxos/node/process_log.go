@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/bootstrap"
 	"wirepaxos/paxos/node/internal/transport"
 )
@@ -149,6 +150,10 @@ func logNotice(l *slog.Logger, n *Notice) {
 	switch e.Kind {
 	case paxos.EventRegistered: // every role reports every peer
 		level = slog.LevelDebug
+	case paxos.EventLeaseExpired:
+		if n.Role == cluster.Learner { // the client may only have moved to another learner
+			level = slog.LevelDebug
+		}
 	case paxos.EventMembers, paxos.EventLetIn:
 		count = "epoch"
 	case paxos.EventPeerLost:

@@ -119,6 +119,19 @@ func TestRecordsHaveSubjects(t *testing.T) {
 	}
 }
 
+// A replica's own client leaves a registration behind at each learner that it has tried.
+func TestClientsThatMoveOnAreNoWarning(t *testing.T) {
+	for role, isLogged := range map[cluster.Roles]bool{cluster.Learner: false,
+		cluster.Proposer: true} {
+		var told toldLog
+		logNotice(told.log(), &Notice{Node: 4, Role: role,
+			Event: paxos.Event{Kind: paxos.EventLeaseExpired, Node: 2}})
+		if (told.Len() > 0) != isLogged {
+			t.Errorf("%v: the log has %q", role, told.String())
+		}
+	}
+}
+
 // lineChannel gets what is written, a line each.
 type lineChannel chan string
 
