@@ -28,8 +28,8 @@ func withFinderHelp(long string) string {
 		usage.More + details + `
 
 If several nodes run here, the command lists them, and --id chooses one. Root
-finds those of all users. A node with a --control socket outside /run/wirepaxos
-is not found: name it.`
+finds those of all users. Default sockets are found, and those in /run/wirepaxos.
+If a node has another --control socket, name it.`
 }
 
 // finder gives a command the sockets to ask.
