@@ -35,9 +35,9 @@ var hostFiles = map[string]string{
 		"StrictModes no\nPidFile none\n",
 }
 
-// ownTemporaries gives an sshd the machine's own directories. /tmp is last: it has the others.
+// ownTemporaries gives an sshd the machine's own directories. /var/tmp has them, and is last.
 const ownTemporaries = `mkdir -m 755 /run/sshd
-for d in var/tmp dev/shm tmp; do mount -n --bind "$0/$d" /$d; done
+for d in tmp dev/shm var/tmp; do mount -n --bind "$0/$d" /$d; done
 `
 
 // newSSHHosts starts the hosts. setUp is shell code that runs on each before its sshd.
