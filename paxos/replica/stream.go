@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -82,6 +83,7 @@ func DialStream(ctx context.Context, cfg ClientConfig,
 		return nil, err
 	}
 	c.beginPolling()
+	c.caller.Ended = slices.Grow(c.caller.Ended, StreamWindow)
 	s := &Stream{client: c, done: done, fds: dataplane.PollFDs(c.port)}
 	size := kindSize + c.largest
 	commands := make([]byte, StreamWindow*size)

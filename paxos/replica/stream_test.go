@@ -400,6 +400,9 @@ func TestStreamNeitherLocksNorAllocates(t *testing.T) {
 	_, address, _ := openAlone(t, key, m)
 	s := dialStream(t, ClientConfig{Peers: address, KeyFile: key})
 	s.done = s.checkNumber
+	if n := cap(s.client.caller.Ended); n < StreamWindow {
+		t.Errorf("after a pause all commands end in one cycle, and only %d fit", n)
+	}
 	s.count(3*StreamWindow, func() {})
 	until(t, "the stream has the lock", func() bool {
 		s.Cycle(dataplane.Now())
