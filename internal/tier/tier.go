@@ -101,6 +101,9 @@ func ManyReplicas() {
 	_ = flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))) // Init defines it
 	measures := slices.ContainsFunc(os.Args,
 		func(arg string) bool { return strings.HasPrefix(arg, "-test.bench") })
-	sys.SkipZeros = !measures && !hasTag("long") && !isBuiltWith("-race", "true") &&
+	sys.SkipZeros = !measures && !hasTag("long") && !DetectsRaces() &&
 		os.Getenv(zerosVariable) == ""
 }
+
+// DetectsRaces reports whether the test is built with the race detector.
+func DetectsRaces() bool { return isBuiltWith("-race", "true") }

@@ -413,7 +413,9 @@ func TestStreamNeitherLocksNorAllocates(t *testing.T) {
 		s.client.caller.SetPeer(call.MaxPeers-1, false) // it probes at once
 		s.count(3*StreamWindow, func() {})
 	})
-	if allocations > 0 || !m.asked.Load() {
+	// Only with the race detector, crypto/rand allocates for the probe of a silent replica.
+	allocates := allocations > 0 && !tier.DetectsRaces()
+	if allocates || !m.asked.Load() {
 		t.Errorf("%d allocations; IsShort was asked: %v", allocations, m.asked.Load())
 	}
 }
