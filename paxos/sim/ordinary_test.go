@@ -23,7 +23,7 @@ func has(counts []Count, name string) bool {
 
 // Short forms of histories that the generator has found, and that few seeds draw. The seed gives
 // the cluster: 368 has three members and no key, 820097 three and a key, and 658 five and a key.
-// A longer seed is the one that has found its history.
+// A seed with many digits is the one that first produced its history.
 var shrunkHistories = []struct {
 	name  string
 	seed  uint64

@@ -244,8 +244,8 @@ func (e *exam) mode(n *NIC, i *seen) {
 		why, fix := e.noZeroCopy(i)
 		bad(what, why+": the kernel copies every packet", fix)
 	case i.XDP.Bug != "":
-		e.yellow(what, "zero-copy is forced, but "+i.XDP.Bug,
-			"mode = \"auto\" in the cluster file, or --mode auto; or build the driver into the kernel")
+		e.yellow(what, "zero-copy is forced, but "+i.XDP.Bug, "mode = \"auto\" in the cluster "+
+			"file, or --mode auto; or build the driver into the kernel")
 	case wantsCopy:
 		e.yellow(what, driver+" has zero-copy, and mode is copy",
 			"mode = \"auto\" or \"zerocopy\" in the cluster file")

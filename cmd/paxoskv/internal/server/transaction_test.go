@@ -83,7 +83,8 @@ func TestWrongSubcommandInTransaction(t *testing.T) {
 		"MEMORY USAGE" + arity + "'memory|usage' command",
 		"SCRIPT nosuch => -ERR unknown subcommand 'nosuch'. Try SCRIPT HELP.",
 		"SCRIPT LOAD" + arity + "'script|load' command",
-		"SAVE => -ERR …", "DEBUG SLEEP 0 => -ERR …", "SHUTDOWN => -ERR …", "PSYNC ? -1 => -ERR …",
+		"SAVE => -ERR …", "DEBUG SLEEP 0 => -ERR …",
+		"SHUTDOWN => -ERR …", "PSYNC ? -1 => -ERR …",
 	} {
 		c.expect("MULTI => +OK\nINCR n => +QUEUED\n" + wrong + `
 			EXEC => -EXECABORT Transaction discarded because of previous errors.

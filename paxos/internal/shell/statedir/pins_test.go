@@ -88,7 +88,8 @@ func TestTwoClustersThatRan(t *testing.T) {
 	}
 }
 
-// A recovery has begun here. Only its mark tells whether it has ended the old cluster.
+// A disaster recovery has begun in this directory. Only the file ….unpinned shows whether it has
+// voided the old cluster's pin, so a start that cannot read that file must fail.
 func TestUnreadableMarkDecidesNothing(t *testing.T) {
 	d := format2Disk(t, recordFile(cluster.StorageWAL))
 	leave(t, foundedOn(d), "old.toml", (&cluster.File{Cluster: 7}).Encode())

@@ -272,8 +272,8 @@ func TestOlderIncarnationIsToldOfTheLater(t *testing.T) {
 	})
 }
 
-// Telling an incarnation of a later one suspends its vote. So a node that stays with the later one
-// does not tell, and still finds the duplicate.
+// Notifying an incarnation of a later one suspends its vote. So a node that follows the later one
+// sends no such notice, and still detects the duplicate.
 func TestOlderIncarnationIsNotToldInVain(t *testing.T) {
 	w := newInternet(t, 1, true, cluster.LinkUDP4)
 	h := w.startAll()
