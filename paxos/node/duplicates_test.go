@@ -137,6 +137,24 @@ func TestSeveralCopiesYield(t *testing.T) {
 	w.awaitValues(w.h[1:4]...)
 }
 
+// Copies that start with their mark need no trial, so they take turns quickly as the candidate.
+func TestPeersNameSeveralFencedCopies(t *testing.T) {
+	w := newTwins(t, true)
+	first := w.start(w.copyOf(w.h[3]), 13)
+	w.Await("the copy yields", first.hasYielded)
+	w.Run(1000)
+	w.Stop(first)
+	w.h[1] = w.restart(w.h[1], 1) // it forgets the copy
+	w.Run(8000)
+	w.start(w.copyOf(first), 13)
+	w.Run(300) // their frames alternate
+	w.start(w.copyOf(first), 14)
+	w.Run(6000)
+	if link := w.link(w.h[1], 3); !link.Duplicate {
+		t.Errorf("node 1 names no second process: %+v", link)
+	}
+}
+
 // A restart at another address is no duplicate, though frames of the old process still arrive.
 func TestQuickRestartIsNoDuplicate(t *testing.T) {
 	w := newTwins(t, true)

@@ -76,10 +76,12 @@ func (t *Transport) isOnTrial(p *peer) bool {
 }
 
 // keepsCandidate reports whether the candidate goes before another one that has turned up. Several
-// copies would otherwise end each other's trials, and one that has yielded could shut out the node.
+// copies would otherwise end each other's trials, or do so just before the notices go out. After
+// those, one that has yielded gives way at once, since it could shut out the node.
 func (t *Transport) keepsCandidate(p *peer) bool {
 	c := &p.candidate
-	if t.isOnTrial(p) {
+	owesNotice := t.isProven(p) && !c.told
+	if t.isOnTrial(p) || owesNotice {
 		return t.now < c.due+t.holdTime(p)
 	}
 	return t.now < c.due && !c.own.standing.Yielded
@@ -102,6 +104,7 @@ func (t *Transport) noteResponse(p *peer, r *responder, from paxos.Incarnation, 
 	if !wasProven {
 		c.due = t.now
 	}
+	p.duplicate, p.duplicateAt = c.addr, t.now
 	t.config.Duplicate(Duplicate{Node: p.nodes.Least(), Heard: p.addr(), Ignored: c.addr})
 }
 
@@ -203,6 +206,7 @@ func (t *Transport) addNotice(p *peer, toCandidate bool) {
 		to, other = other, to
 		at = p.addr()
 	}
+	c.told = true
 	other.standing.encode(b)
 	le.PutUint64(b[offAddressee:], uint64(to.incarnation))
 	*(*[16]byte)(b[offIP:]) = at.IP.Addr().As16()

@@ -52,6 +52,7 @@ type candidate struct {
 	owed        paxos.Message // the response to the peer's challenge; its Kind is 0 if none is owed
 	older       bool          // its incarnation looks older: see answerChallenge
 	due         paxos.Time    // of the next challenge
+	told        bool          // the notices of a duplicate have gone out
 
 	own, present responder // the candidate, and the process at the peer's present address
 }
