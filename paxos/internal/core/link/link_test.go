@@ -117,6 +117,25 @@ func TestStallIsNoRoundTrip(t *testing.T) {
 	}
 }
 
+// The peer restarts, answers while this end stalls, and dies: no later sample corrects the first.
+func TestTimersAwaitProofOfALongFirstSample(t *testing.T) {
+	for _, stall := range []int64{300 * millisecond, 1200 * millisecond, 10_000 * millisecond} {
+		w := newWire(t, 20*microsecond).connect()
+		w.a.Restart(7)
+		end := w.now + stall
+		w.a.sample(end, stall, 0)
+		w.a.sample(end, stall-millisecond, 0)
+		if got := w.a.FarPTO(); got > 500*millisecond {
+			t.Errorf("after a stall of %d ns, timers follow %d ns", stall, got)
+		}
+		w.a.sample(end+stall, stall, 0)
+		w.a.sample(end+2*stall, stall, 0)
+		if got := w.a.FarPTO(); got < stall {
+			t.Errorf("on a path of %d ns, timers follow %d ns", stall, got)
+		}
+	}
+}
+
 func TestStallOfThePeerIsSoonForgotten(t *testing.T) {
 	w := newWire(t, 20*microsecond).connect()
 	w.a.stallTwice(w.now, 2000*millisecond)

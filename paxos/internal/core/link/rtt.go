@@ -31,6 +31,7 @@ const (
 type roundTrip struct {
 	rtt.Estimator
 	latest, sampledAt int64
+	firstAt           int64       // when the first sample was taken
 	min               int64       // 0: there is no sample
 	recent, longer    windowedMin // for min, and for State.BestRTT
 }
@@ -62,7 +63,7 @@ func (p *Peer) sample(now, elapsed, delay int64) {
 	}
 	if r.min == 0 {
 		first := newWindowedMin(now, elapsed)
-		*r = roundTrip{min: elapsed, recent: first, longer: first}
+		*r = roundTrip{firstAt: now, min: elapsed, recent: first, longer: first}
 		r.Restart(elapsed)
 		p.BestRTT = elapsed
 	}
@@ -72,6 +73,9 @@ func (p *Peer) sample(now, elapsed, delay int64) {
 	}
 	sample := max(elapsed-delay, min(r.min, elapsed))
 	p.Recent = min(sample, cmp.Or(r.latest, sample))
+	if now-elapsed < r.firstAt { // no estimate has filtered it, and a peer that dies corrects none
+		p.Recent = min(p.Recent, rtt.MinOutlier)
+	}
 	if sample < r.latest-minDrain {
 		p.DrainedAt = now
 	}

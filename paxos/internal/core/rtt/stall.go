@@ -3,8 +3,8 @@ package rtt
 import "cmp"
 
 const (
-	// A sample is an outlier if it exceeds minOutlier, and outlierFactor times the estimate.
-	minOutlier    = 250e6
+	// A sample is an outlier if it exceeds MinOutlier, and outlierFactor times the estimate.
+	MinOutlier    = 250e6
 	outlierFactor = 4
 
 	// initialEstimate stands in before the first sample (RFC 9002, section 6.2.2).
@@ -22,7 +22,7 @@ type StallFilter struct {
 // Admit reports whether a sample that ends now is a round trip. estimate is 0 if there is none.
 func (f *StallFilter) Admit(now, sample, estimate int64) bool {
 	switch {
-	case sample <= max(minOutlier, outlierFactor*cmp.Or(estimate, initialEstimate)):
+	case sample <= max(MinOutlier, outlierFactor*cmp.Or(estimate, initialEstimate)):
 		f.outlier = 0
 		return true
 	case sample > outlierFactor*f.outlier:
