@@ -142,10 +142,13 @@ func (o *ordinary) checkStatus() {
 	}
 	all := strings.Join(said, "\n")
 	for i, v := range running {
-		isNeeded := o.hasOnlyValidDirectory(v)
-		o.checkWarning(v, running)
 		wasFenced := v.isFenced
 		v.isFenced = strings.Contains(said[i], "since it is a copy")
+		if v.isFenced {
+			o.model.Fenced(v.process)
+		}
+		isNeeded := o.hasOnlyValidDirectory(v)
+		o.checkWarning(v, running)
 		if v.isFenced && !wasFenced && isNeeded {
 			o.w.suite.Fail("fenced", "%v has the member's only valid directory, and is fenced%s", v,
 				o.describeStatus())

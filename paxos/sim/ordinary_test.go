@@ -168,6 +168,15 @@ var shrunkHistories = []struct {
 		{afterMs: 5280, verb: startBackup, at: 3, member: 3},
 		{verb: keepQuiet},
 		{verb: keepQuiet}}},
+	{"a backup with all votes yields to its original, which starts later", 179918373100747, []step{
+		{verb: stopProcess, at: 0},
+		{afterMs: 2000, verb: stopLoad},
+		{afterMs: 500, verb: startBackup, at: 3, member: 1},
+		{afterMs: 500, verb: pauseProcess, at: 2},
+		{verb: zeroLog, at: 1},
+		{verb: startProcess, at: 0},
+		{verb: startProcess, at: 1},
+		{verb: keepQuiet}}},
 }
 
 var misledNodes = []step{

@@ -56,6 +56,26 @@ func (m *Model) markCopies() {
 	}
 }
 
+// Fenced records that a process has yielded. Of two directories with the same votes either may
+// stay, so an equal one that runs becomes the valid one, unless that is fenced or noticed.
+func (m *Model) Fenced(p *Process) {
+	own := p.Directory
+	if own == nil {
+		return
+	}
+	own.fenced = true
+	for _, q := range m.processes {
+		d := q.Directory
+		if d == nil || !d.twin || d.fenced || d.Noticed || d.Apart {
+			continue
+		}
+		if m.IsValid(own) && d.Voter == own.Voter && d.vote == own.vote {
+			d.twin = false
+			own.twin = true
+		}
+	}
+}
+
 // countRivals returns how many processes of a member run beside the first, and at least 1. A peer
 // examines one at a time.
 func (m *Model) countRivals(member int) (n int64) {

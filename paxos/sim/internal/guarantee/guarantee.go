@@ -33,6 +33,7 @@ type Directory struct {
 
 	recorded [maxMembers]int // by member: the number of the last vote that it has on its disk
 	lostEnd  bool            // see LoseEnd
+	fenced   bool            // see Fenced
 
 	// Noticed says that it has run for long enough beside the member's valid directory. It must
 	// never take that one's place.

@@ -263,3 +263,28 @@ func TestModelImportsNothingOfTheProduct(t *testing.T) {
 		t.Errorf("it imports %s", all)
 	}
 }
+
+func TestEitherOfTwoEqualDirectoriesMayStay(t *testing.T) {
+	for name, c := range map[string]struct {
+		before     func(s *site, second *Process)
+		takesPlace bool
+	}{
+		"the votes are equal":       {func(*site, *Process) {}, true},
+		"the first has voted since": {func(s *site, _ *Process) { s.write() }, false},
+		"the second is fenced too":  {func(s *site, second *Process) { s.Fenced(second) }, false},
+		"the second had to be noticed": {func(s *site, _ *Process) { s.pass(2 * noticeNs) },
+			false},
+	} {
+		s := newSite()
+		second := s.start(4, s.backup(3))
+		c.before(s, second)
+		s.Fenced(s.p[3])
+		s.pass(1)
+		firstIsValid := s.IsValid(s.p[3].Directory)
+		secondIsValid := s.IsValid(second.Directory)
+		if firstIsValid == c.takesPlace || secondIsValid != c.takesPlace {
+			t.Errorf("%s: the first is valid: %v, the second: %v", name, firstIsValid,
+				secondIsValid)
+		}
+	}
+}
