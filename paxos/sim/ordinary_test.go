@@ -177,6 +177,13 @@ var shrunkHistories = []struct {
 		{verb: startProcess, at: 0},
 		{verb: startProcess, at: 1},
 		{verb: keepQuiet}}},
+	{"the peers take seconds to find an original beside its copy", 179918530401663, []step{
+		{verb: startBackup, at: 4, member: 2},
+		{verb: stopProcess, at: 1},
+		{afterMs: 1000, verb: moveDisk, at: 1, to: firstContainer + 1},
+		{afterMs: 9490, verb: startProcess, at: firstContainer + 1},
+		{afterMs: 1000, verb: keepQuiet},
+		{verb: keepQuiet}}},
 }
 
 var misledNodes = []step{

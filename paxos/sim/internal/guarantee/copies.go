@@ -99,7 +99,8 @@ func (m *Model) isBesideOriginal(p *Process) bool {
 	}
 	return slices.ContainsFunc(m.processes, func(q *Process) bool {
 		isWitness := m.IsValid(q.Directory) && !q.Hidden && p.lists(q.Member)
-		return isWitness && areTogether(q, o) && m.sendsTo(p, q)
+		_, isAwaited := q.awaited[o]
+		return isWitness && areTogether(q, o) && !isAwaited && m.sendsTo(p, q)
 	})
 }
 

@@ -51,6 +51,9 @@ func (s *site) write() {
 	for _, p := range s.p[1:] {
 		s.Voted(p)
 		s.Heard(s.p[1], p)
+		for _, from := range s.p[1:] {
+			p.Received(from)
+		}
 	}
 }
 
@@ -285,6 +288,29 @@ func TestEitherOfTwoEqualDirectoriesMayStay(t *testing.T) {
 		if firstIsValid == c.takesPlace || secondIsValid != c.takesPlace {
 			t.Errorf("%s: the first is valid: %v, the second: %v", name, firstIsValid,
 				secondIsValid)
+		}
+	}
+}
+
+// A peer may take LeaveNs to find a process that has moved. Until then it is no witness.
+func TestCopyIsNoticedOnlyOnceTheOriginalIsHeard(t *testing.T) {
+	for _, isHeard := range []bool{true, false} {
+		s := newSite()
+		old := s.backup(3)
+		s.write()
+		s.End(s.p[3])
+		original := s.start(3, s.p[3].Directory)
+		if isHeard {
+			s.p[1].Received(original)
+		}
+		s.start(4, old)
+		s.pass(noticeNs)
+		if old.Noticed != isHeard {
+			t.Errorf("the original is heard: %v, and the copy noticed: %v", isHeard, old.Noticed)
+		}
+		s.pass(leaveNs)
+		if !old.Noticed {
+			t.Errorf("the original is heard: %v, and the copy is never noticed", isHeard)
 		}
 	}
 }
