@@ -147,6 +147,9 @@ func (o *ordinary) checkStatus() {
 		if v.isFenced {
 			o.model.Fenced(v.process)
 		}
+		if o.model.Left != "" {
+			return
+		}
 		isNeeded := o.hasOnlyValidDirectory(v)
 		o.checkWarning(v, running)
 		if v.isFenced && !wasFenced && isNeeded {

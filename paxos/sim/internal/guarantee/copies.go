@@ -1,6 +1,9 @@
 package guarantee
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // What is promised while a directory with old votes runs.
 
@@ -57,7 +60,8 @@ func (m *Model) markCopies() {
 }
 
 // Fenced records that a process has yielded. Of two directories with the same votes either may
-// stay, so an equal one that runs becomes the valid one, unless that is fenced or noticed.
+// stay, so an equal one that runs becomes the valid one, unless that is fenced or noticed. If it is
+// among copies of a majority, those have evidently reached the cluster.
 func (m *Model) Fenced(p *Process) {
 	own := p.Directory
 	if own == nil {
@@ -66,10 +70,15 @@ func (m *Model) Fenced(p *Process) {
 	own.fenced = true
 	for _, q := range m.processes {
 		d := q.Directory
-		if d == nil || !d.twin || d.fenced || d.Noticed || d.Apart {
+		if d == nil || !d.twin || d.fenced || d.Noticed {
 			continue
 		}
-		if m.IsValid(own) && d.Voter == own.Voter && d.vote == own.vote {
+		isEqual := d.Voter == own.Voter && d.vote == own.vote
+		switch {
+		case !isEqual || !m.IsValid(own):
+		case d.Apart:
+			m.Left = cmp.Or(m.Left, CopiedMajority)
+		default:
 			d.twin = false
 			own.twin = true
 		}

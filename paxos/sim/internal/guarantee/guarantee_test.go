@@ -314,3 +314,21 @@ func TestCopyIsNoticedOnlyOnceTheOriginalIsHeard(t *testing.T) {
 		}
 	}
 }
+
+func TestYieldingToEqualCopiesOfAMajorityLeavesThePromise(t *testing.T) {
+	for _, areEqual := range []bool{true, false} {
+		s := newSite()
+		old2, old3 := s.backup(2), s.backup(3)
+		want := CopiedMajority
+		if !areEqual {
+			s.write()
+			want = ""
+		}
+		s.start(4, old2)
+		s.start(5, old3)
+		s.Fenced(s.p[3])
+		if s.Left != want {
+			t.Errorf("equal: %v; it has left for %q, want %q", areEqual, s.Left, want)
+		}
+	}
+}
