@@ -61,13 +61,17 @@ func (m *Model) markCopies() {
 
 // Fenced records that a process has yielded. Of two directories with the same votes either may
 // stay, so an equal one that runs becomes the valid one, unless that is fenced or noticed. If it is
-// among copies of a majority, those have evidently reached the cluster.
+// among copies of a majority, those have evidently reached the cluster. Neither holds for a process
+// that has voted: its peers know it, so it is the original.
 func (m *Model) Fenced(p *Process) {
 	own := p.Directory
 	if own == nil {
 		return
 	}
 	own.fenced = true
+	if p.hasVoted {
+		return
+	}
 	for _, q := range m.processes {
 		d := q.Directory
 		if d == nil || !d.twin || d.fenced || d.Noticed {

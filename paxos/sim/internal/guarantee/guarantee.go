@@ -59,6 +59,7 @@ type Process struct {
 	IsSeenWithoutVotes bool
 
 	hadVote   bool
+	hasVoted  bool               // since its start
 	epoch     int                // of the last membership that it has delivered
 	voters    []Voter            // of that one
 	isNew     bool               // Advance has not seen it yet
@@ -129,6 +130,7 @@ func (m *Model) SetJoinEpoch(p *Process, epoch int) {
 
 // Voted records a promise or vote of a process.
 func (m *Model) Voted(p *Process) {
+	p.hasVoted = true
 	d := p.Directory
 	if d == nil || d.Apart {
 		return

@@ -57,6 +57,12 @@ func (s *site) write() {
 	}
 }
 
+// restart gives a member a new process, which has not voted yet.
+func (s *site) restart(member int) {
+	s.End(s.p[member])
+	s.p[member] = s.start(member, s.p[member].Directory)
+}
+
 func (s *site) pass(ns int) {
 	for range ns {
 		s.now++
@@ -279,6 +285,7 @@ func TestEitherOfTwoEqualDirectoriesMayStay(t *testing.T) {
 			false},
 	} {
 		s := newSite()
+		s.restart(3)
 		second := s.start(4, s.backup(3))
 		c.before(s, second)
 		s.Fenced(s.p[3])
@@ -324,11 +331,27 @@ func TestYieldingToEqualCopiesOfAMajorityLeavesThePromise(t *testing.T) {
 			s.write()
 			want = ""
 		}
+		s.restart(3)
 		s.start(4, old2)
 		s.start(5, old3)
 		s.Fenced(s.p[3])
 		if s.Left != want {
 			t.Errorf("equal: %v; it has left for %q, want %q", areEqual, s.Left, want)
+		}
+	}
+}
+
+func TestProcessThatHasVotedStaysTheOriginal(t *testing.T) {
+	for _, copied := range [][]int{{3}, {2, 3}} {
+		s := newSite()
+		for i, member := range copied {
+			s.start(4+i, s.backup(member))
+		}
+		s.Fenced(s.p[3])
+		isValid := s.IsValid(s.p[3].Directory)
+		if !isValid || s.Left != "" {
+			t.Errorf("copies of %v: the original is valid: %v; it has left for %q", copied, isValid,
+				s.Left)
 		}
 	}
 }
