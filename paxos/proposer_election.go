@@ -54,6 +54,7 @@ func (p *Proposer) onHeartbeat(now Time, m *Message, out *Outbox) {
 		p.preempted(now, b, out)
 	}
 	p.election.HearLeader(now, m, out)
+	p.acceptors.HearLeader()
 	p.recovery.Doubt.Missing = 0 // that proposer has found its quorum
 	p.recovery.Witness.SeeLeader(&p.group, now, b, m.High, m.Flags&wire.FlagTail == 0)
 	p.setLow(p.lowIn(m))

@@ -184,6 +184,21 @@ var shrunkHistories = []struct {
 		{afterMs: 9490, verb: startProcess, at: firstContainer + 1},
 		{afterMs: 1000, verb: keepQuiet},
 		{verb: keepQuiet}}},
+	{"a follower has met empty processes of a majority", 179940204701028, []step{
+		{verb: pauseProcess, at: 0},
+		{verb: pauseProcess, at: 2},
+		{verb: moveName, at: 3, member: 1},
+		{verb: startEmpty, at: 3, member: 1},
+		{verb: moveName, at: 4, member: 3},
+		{verb: startEmpty, at: 4, member: 3},
+		{afterMs: 1000, verb: stopProcess, at: 4},
+		{verb: startBackup, at: 9, member: 1},
+		{verb: keepQuiet},
+		{verb: keepQuiet},
+		{verb: resumeProcess, at: 2},
+		{verb: moveName, at: 0, member: 1},
+		{verb: moveName, at: 2, member: 3},
+		{verb: keepQuiet}}},
 }
 
 var misledNodes = []step{

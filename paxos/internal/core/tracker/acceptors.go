@@ -109,6 +109,15 @@ func (a *Acceptors) ReportStopped(out *outbox.Outbox) {
 	a.reported = lost != 0
 }
 
+// HearLeader ends a stop, since another proposer has found a quorum. No acceptor answers a
+// follower, so nothing else would tell it that one is back with its vote.
+func (a *Acceptors) HearLeader() {
+	if a.reported {
+		clear(a.Of[:])
+		a.reported = false
+	}
+}
+
 // lostQuorum returns how many acceptors have lost their votes, if the rest is no quorum; else 0.
 // Until everything below From is delivered, the old membership needs a quorum too. A voter that is
 // silent, or not on the list of nodes, may still have its vote.
