@@ -52,6 +52,7 @@ type acceptor struct {
 
 	sent     []vote // in this step
 	replaced []vote // in this step, by votes for higher ballots
+	unsent   []vote // that it may have cast above its low watermark while its outbox overflowed
 
 	joinEpoch paxos.Epoch
 	blank     bool        // it started without a join epoch or any state
@@ -108,6 +109,9 @@ func (c *acceptors) onStep(a *Actor, in []paxos.Message, out *paxos.Outbox) {
 			e.receiveLow(m)
 			if c.durable && out.Dropped > 0 { // it may have logged a vote that the outbox dropped
 				e.maybe = append(e.maybe, vote{ballot: m.Ballot, instance: m.Instance})
+			}
+			if out.Dropped > 0 && m.Instance >= e.minLow {
+				e.unsent = append(e.unsent, vote{ballot: m.Ballot, instance: m.Instance})
 			}
 			c.checkVote(a, e, m, in[i+1:])
 		case wire.KindPrepare:
@@ -252,7 +256,7 @@ func (c *acceptors) checkVote(a *Actor, e *acceptor, m *paxos.Message, later []p
 	case m.Ballot < e.surePromise:
 		c.suite.Fail("vote", "%v accepted ballot %v in instance %d after it had promised %v", a,
 			m.Ballot, m.Instance, e.surePromise)
-	case m.Instance < e.minLow:
+	case m.Instance < e.minLow && !slices.Contains(e.unsent, v):
 		c.suite.Fail("window", "%v accepted in instance %d, below the low watermark %d", a,
 			m.Instance, e.minLow)
 	case m.Instance >= e.maxLow+c.window:

@@ -106,6 +106,11 @@ func (s *script) votes(id paxos.NodeID, m paxos.Message) {
 	s.step(id, []paxos.Message{m}, accepted(m.Ballot, m.Instance))
 }
 
+// overflows makes an acceptor receive a message in a step whose answers its outbox drops.
+func (s *script) overflows(id paxos.NodeID, m paxos.Message) {
+	s.Stepped(s.actor(id), []paxos.Message{m}, &paxos.Outbox{Dropped: 1}, false)
+}
+
 // choose makes the ballot's proposer propose and acceptors 1 and 2 vote.
 func (s *script) choose(b paxos.Ballot, i paxos.Instance, value string) {
 	m := accept(b, i, value)
@@ -259,6 +264,17 @@ var ruleTests = []struct {
 	}},
 	{"a vote for what is trimmed", "window", func(s *script) {
 		s.hears(1, 1)
+		s.choose(ballot(1, 4), 0, "a")
+	}},
+	{"a dropped vote that is repeated after a trim", "", func(s *script) {
+		s.overflows(1, accept(ballot(1, 4), 0, "a"))
+		s.step(1, []paxos.Message{{Kind: wire.KindHeartbeat, From: 4, Ballot: ballot(1, 4),
+			Low: 1}})
+		s.choose(ballot(1, 4), 0, "a")
+	}},
+	{"a dropped vote for what is trimmed", "window", func(s *script) {
+		s.hears(1, 1)
+		s.overflows(1, accept(ballot(1, 4), 0, "a"))
 		s.choose(ballot(1, 4), 0, "a")
 	}},
 	{"another's ballot", "ballot owner", func(s *script) { s.beats(4, ballot(1, 5), 0) }},
