@@ -178,9 +178,6 @@ func (c *leadership) checkContact(a *Actor, m *paxos.Message) {
 	slices.Sort(answered)
 	timeout := max(c.longest, p.slowest)
 	contact := answered[voters.size-voters.quorum()]
-	if contact <= p.idleAt+1 { // multicast may add 1 to a heartbeat's time
-		contact += election.IdlePause(c.timeout)
-	}
 	if m.Flags&wire.FlagAway != 0 {
 		p.idleAt = sent
 	}
@@ -191,11 +188,15 @@ func (c *leadership) checkContact(a *Actor, m *paxos.Message) {
 	}
 }
 
-// lastContact returns when acceptor k last supported a leader, by the leader's clock. On a link
-// that retransmits, acknowledged data counts as an answer.
+// lastContact returns when acceptor k last supported a leader, by the leader's clock. An answer
+// lasts through an announced pause. On a link that retransmits, acknowledged data counts too.
 func (c *leadership) lastContact(leader, acceptor paxos.NodeID, k int8) int64 {
 	p := &c.proposers[leader]
-	last := max(p.answered[k], p.waiting[k])
+	last := p.answered[k]
+	if last <= p.idleAt+1 { // multicast may add 1 to a heartbeat's time
+		last += election.IdlePause(c.timeout)
+	}
+	last = max(last, p.waiting[k])
 	if c.acknowledged == nil {
 		return last
 	}

@@ -46,6 +46,18 @@ func acknowledgedAt(s *script, at int64) {
 	s.leadership.acknowledged = func(_, _ paxos.NodeID) (int64, bool) { return at, true }
 }
 
+// pausesUntil makes a quorum agree to a pause of 500, and acknowledge data just afterwards. The
+// leader's next heartbeat leaves at a time.
+func pausesUntil(s *script, next int64) {
+	idle := beat(s.now)
+	idle.Flags = wire.FlagIdle
+	s.step(4, nil, idle)
+	s.step(4, []paxos.Message{heard(1, s.now), heard(2, s.now)})
+	acknowledgedAt(s, s.now+10)
+	s.now += next
+	s.step(4, nil, beat(s.now))
+}
+
 var begin = prepare(ballot(3, 5))
 
 var leadershipTests = []struct {
@@ -68,6 +80,8 @@ var leadershipTests = []struct {
 		acknowledgedAt(s, 300)
 		beats(s, 900, 20)
 	}, "contact"},
+	{"data is acknowledged as a pause begins", func(s *script) { pausesUntil(s, 900) }, ""},
+	{"nobody answers after a pause", func(s *script) { pausesUntil(s, 1100) }, "contact"},
 	{"answers are late", func(s *script) {
 		beats(s, 300, 20, 1, 2, 3)
 		beats(s, 900, 600, 1, 2, 3)
