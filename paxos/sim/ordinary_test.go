@@ -199,6 +199,23 @@ var shrunkHistories = []struct {
 		{verb: moveName, at: 0, member: 1},
 		{verb: moveName, at: 2, member: 3},
 		{verb: keepQuiet}}},
+	{"old processes hear each other again before they follow the names", 179940426200945, []step{
+		{verb: isolate, at: 1},
+		{verb: isolate, at: 0},
+		{verb: isolate, at: 2},
+		{verb: moveDisk, at: 0, to: 3},
+		{verb: moveName, at: 3, member: 1},
+		{verb: startProcess, at: 3},
+		{verb: moveDisk, at: 1, to: 4},
+		{verb: moveName, at: 4, member: 2},
+		{verb: startProcess, at: 4},
+		{verb: moveDisk, at: 2, to: 5},
+		{verb: moveName, at: 5, member: 3},
+		{verb: startProcess, at: 5},
+		{afterMs: 1000, verb: repairLinks, at: 2},
+		{verb: repairLinks, at: 0},
+		{verb: repairLinks, at: 1},
+		{afterMs: 5371, verb: keepQuiet}}},
 }
 
 var misledNodes = []step{

@@ -75,6 +75,7 @@ func (p *Process) Received(from *Process) {
 type aim struct {
 	machine int
 	from    int64
+	before  int // the machine to which it may send them until then
 }
 
 // followNames updates the aims of a process. It follows a name to another machine only after the
@@ -84,16 +85,20 @@ func (m *Model) followNames(p *Process, named []int, now int64) {
 		i := slices.IndexFunc(named,
 			func(machine int) bool { return m.Network.Finds(p.Machine, v.Member, machine) })
 		old, hasAim := p.aims[v.Member]
-		holds := func(r *Process) bool {
-			isThere := r.Member == v.Member && r.Machine == old.machine
-			return isThere && m.linked(p, r) && r.hadVote && !r.isNoticed()
+		holds := func(machine int) bool {
+			return slices.ContainsFunc(m.processes, func(r *Process) bool {
+				isThere := r.Member == v.Member && r.Machine == machine
+				return isThere && m.linked(p, r) && r.hadVote && !r.isNoticed()
+			})
 		}
 		switch {
 		case i < 0 || p.Paused:
 		case !hasAim:
 			p.aims[v.Member] = aim{machine: named[i]}
-		case named[i] != old.machine && !slices.ContainsFunc(m.processes, holds):
-			p.aims[v.Member] = aim{machine: named[i], from: now + m.LeaveNs}
+		case now < old.from && holds(old.before): // it answers again in time
+			p.aims[v.Member] = aim{machine: old.before}
+		case named[i] != old.machine && !holds(old.machine):
+			p.aims[v.Member] = aim{machine: named[i], from: now + m.LeaveNs, before: old.machine}
 		}
 	}
 }
