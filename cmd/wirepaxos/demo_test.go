@@ -363,7 +363,5 @@ func TestDemoChecksEveryClient(t *testing.T) {
 	if status != 0 || !strings.Contains(stdout, "nothing lost") {
 		t.Errorf("status %d:\n%s\n%s", status, stdout, stderr)
 	}
-	if strings.Count(stdout, "\n") > 25 || strings.Contains(stdout, "(s)") {
-		t.Errorf("want a summary in 25 lines:\n%s", stdout)
-	}
+	wantSummary(t, stdout)
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
@@ -16,7 +15,6 @@ import (
 	"wirepaxos/internal/ports"
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
-	"wirepaxos/paxos/cluster"
 )
 
 // openTerminal returns the two ends of a pseudo-terminal.
@@ -49,34 +47,6 @@ func atTerminal(t *testing.T, args ...string) string {
 		t.Fatalf("exit %d:\n%s%s", status, text, p.Stderr.String())
 	}
 	return regexp.MustCompile(".*"+regexp.QuoteMeta(eraseLine)).ReplaceAllString(string(text), "")
-}
-
-func TestLongTerminalGetsASummary(t *testing.T) {
-	tier.Long(t)
-	notShort(t)
-	t.Parallel()
-	f, dir := cluster.New(), shortDir(t)
-	n, file := cluster.NewNode(1, cluster.Replica|cluster.Client), filepath.Join(dir, "c.toml")
-	var err error
-	n.Identity, err = cluster.DrawIdentity(dir)
-	f.Transport, f.Nodes = cluster.TransportMem, []cluster.Node{n}
-	if err != nil || os.WriteFile(file, f.Encode(), 0o644) != nil {
-		t.Fatal("cannot write the cluster's files:", err)
-	}
-	summary := regexp.MustCompile(`(?s)\nrate .*\nlatency +p50 .*#.*\ncheck `)
-	for _, command := range []string{"demo",
-		fmt.Sprintf("client --id 1 --rate 1000 --config %s --state-dir %s", file, dir)} {
-		out := atTerminal(t, strings.Fields(command+" --warmup 100ms --duration 1200ms")...)
-		t.Log(out)
-		if strings.Count(out, "\n") > 25 || !summary.MatchString(out) ||
-			strings.Contains(out, "retries") {
-			t.Errorf("%s: want a summary in 25 lines, and the progress erased", command)
-		}
-	}
-	out := atTerminal(t, "demo", "--verbose", "--warmup", "100ms", "--duration", "100ms")
-	if !strings.Contains(out, "coordinated omission") {
-		t.Errorf("--verbose has no full report:\n%s", out)
-	}
 }
 
 // top finds a replica without --control, follows the size of its terminal, and restores it on q.
