@@ -116,15 +116,7 @@ func (c *sizedCluster) fill(machines []*machine, spared int, meanwhile func()) {
 	other := func(m *machine) string { return filepath.Join(filepath.Dir(m.dir), "other") }
 	for _, m := range machines {
 		c.log.Printf("-- fill the disk of %v up to %d MB", m, spared/mb)
-		file, err := os.Create(other(m))
-		must(c.t, err)
-		c.await("the disk is filled", func() error { // the replica takes space, too
-			if size := c.free(m) - int64(spared); size > 0 {
-				return eintr.Fallocate(int(file.Fd()), size)
-			}
-			return nil
-		})
-		file.Close()
+		c.takeSpace(m, other(m), int64(spared))
 	}
 	c.pour(c.oneOf(c.voters), 100*mb+2*c.state, true)
 	c.sayUsage()
@@ -135,6 +127,30 @@ func (c *sizedCluster) fill(machines []*machine, spared int, meanwhile func()) {
 	}
 	c.heal()
 	c.pour(c.oneOf(c.voters), 50*mb, false) // more than the log's reserve
+}
+
+// takeSpace grows a new file until at most spared bytes of a machine's disk are free. It takes
+// small steps, since the replica takes space too, and a failed fallocate gives back all it took.
+func (c *sizedCluster) takeSpace(m *machine, path string, spared int64) {
+	const maxStep = 1 << 20
+	file, err := os.Create(path)
+	must(c.t, err)
+	defer file.Close()
+	fd := int(file.Fd())
+	var size int64
+	c.await("the disk is filled", func() error {
+		for {
+			step := min(c.free(m)-spared, maxStep)
+			if step <= 0 {
+				return nil
+			}
+			err := eintr.Retry(func() error { return unix.Fallocate(fd, 0, size, step) })
+			if err != nil {
+				return err
+			}
+			size += step
+		}
+	})
 }
 
 func (c *sizedCluster) free(m *machine) int64 {
