@@ -229,14 +229,13 @@ func TestKilled(t *testing.T) {
 func TestNodeDies(t *testing.T) {
 	dir := t.TempDir()
 	p, nodes := began(t, dir)
-	for _, pid := range nodes {
-		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
-			t.Fatal(err)
-		}
+	if err := syscall.Kill(nodes[0], syscall.SIGKILL); err != nil { // the runner ends the others
+		t.Fatal(err)
 	}
 	if got := p.ExitCode(); got != 1 || !strings.Contains(p.Said(), "has ended") {
 		t.Errorf("exit status %d: %s", got, p.Said())
 	}
+	gone(t, nodes)
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
