@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/alloctest"
 	"wirepaxos/internal/dataplane/header"
 	"wirepaxos/internal/dataplane/nexthop"
 	"wirepaxos/internal/vethtest"
@@ -305,9 +306,9 @@ func TestNeighbourIsTakenWithoutAllocating(t *testing.T) {
 	_, c := newARPNet(t, PeerAddr{IP: ipB})
 	a := openPort(t, c)
 	a.watch.stop.Store(true)
-	a.watch.resolver.end() // its allocations would count
+	a.watch.resolver.end() // it would replace the table
 	macs := &macTable{ipB: macC}
-	allocs := testing.AllocsPerRun(100, func() {
+	allocs := alloctest.PerRun(10, func() {
 		a.neighbours.fresh.Store(macs)
 		a.TxBurst(nil)
 	})

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"wirepaxos/internal/alloctest"
 )
 
 // These tests matter on Linux 5.10, where `make kernels` runs them.
@@ -31,7 +33,7 @@ func TestKickWakesAnyKernel(t *testing.T) {
 	p, err := Open(c)
 	must(t, err)
 	defer p.Close()
-	if n := testing.AllocsPerRun(5000, p.kickReceive); n != 0 { // many: the new watcher allocates
+	if n := alloctest.PerRun(10, p.kickReceive); n != 0 {
 		t.Errorf("a kick allocates %v times", n)
 	}
 	if want := OlderThan(kernelRelease(), "5.11"); p.kicksByPoll != want {

@@ -16,6 +16,7 @@ import (
 	"github.com/vishvananda/netns"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/alloctest"
 	"wirepaxos/internal/vethtest"
 )
 
@@ -150,7 +151,7 @@ func TestProgramTakenOff(t *testing.T) {
 	a, other := openPort(t, ca), openPort(t, onQueue(ca, 1))
 	b := openPort(t, cb)
 	id := attached(t, nameA)
-	if allocs := testing.AllocsPerRun(10, a.watch.checkAttached); allocs != 0 {
+	if allocs := alloctest.PerRun(10, a.watch.checkAttached); allocs != 0 {
 		t.Errorf("a check of the program takes %v allocations", allocs)
 	}
 	must(t, TakeOff(a.nic.index, id))

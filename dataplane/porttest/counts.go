@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/alloctest"
 )
 
 // checkCounters: both ends count what was sent.
@@ -92,12 +93,14 @@ func checkAllocations(t *testing.T, p *Pair) {
 		to.Arm()
 	}
 	before := p.B.Counters().RxFrames
-	allocs := testing.AllocsPerRun(200, func() {
-		one(p.A, p.B, p.AtoB)
-		one(p.B, p.A, p.BtoA)
+	allocs := alloctest.PerRun(10, func() {
+		for range 20 {
+			one(p.A, p.B, p.AtoB)
+			one(p.B, p.A, p.BtoA)
+		}
 	})
 	if allocs != 0 {
-		t.Errorf("%v allocations a round", allocs)
+		t.Errorf("%v allocations in 20 rounds", allocs)
 	}
 	if p.B.Counters().RxFrames == before {
 		t.Error("no frame crossed the link")

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/alloctest"
 )
 
 // checkRoaming: once a peer's address is cleared, its frames arrive as from an unknown sender and
@@ -31,8 +32,7 @@ func checkRoaming(t *testing.T, p *Pair) {
 	b.SetPeerAddr(unknown, addr)
 	sendBurst(t, p.B, unknown, 2, 1, short)
 	receive(t, p, p.B, p.A, p.AtoB, 2, 1)
-	// The mean of many runs leaves out what other goroutines allocate.
-	if n := testing.AllocsPerRun(100, func() {
+	if n := alloctest.PerRun(10, func() {
 		b.SetPeerAddr(p.BtoA, dataplane.Addr{})
 		b.SetPeerAddr(p.BtoA, addr)
 	}); n != 0 {

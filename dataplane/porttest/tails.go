@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/alloctest"
 )
 
 // TailBytes is the scatter-gather memory that the suite needs from a port that provides its own.
@@ -140,15 +141,17 @@ func (l *lender) checkUnsent() {
 func (l *lender) checkAllocations() {
 	one := make([]dataplane.Frame, 1)
 	arrived := func() bool { l.A.Flush(); return l.B.RxBurst(one) == 1 }
-	n := testing.AllocsPerRun(l.rounds(200), func() {
-		l.attach(l.alloc(one), 0, 1, l.A.MTU())
-		l.send(one)
-		waitFor(l.t, "a frame with a tail", arrived)
-		l.B.Free(one)
-		l.awaitDone()
+	n := alloctest.PerRun(10, func() {
+		for range l.rounds(20) {
+			l.attach(l.alloc(one), 0, 1, l.A.MTU())
+			l.send(one)
+			waitFor(l.t, "a frame with a tail", arrived)
+			l.B.Free(one)
+			l.awaitDone()
+		}
 	})
 	if n != 0 {
-		l.t.Errorf("%v allocations for a frame with a tail", n)
+		l.t.Errorf("%v allocations for %d frames with tails", n, l.rounds(20))
 	}
 }
 

@@ -1,5 +1,6 @@
-// Package alloctest counts the allocations of a function that runs for long. testing.AllocsPerRun
-// counts those of the whole process, to which the runtime and other goroutines add over time.
+// Package alloctest counts the allocations of one goroutine. testing.AllocsPerRun counts those of
+// the whole process, to which the runtime and other goroutines add. So use this package if other
+// goroutines run, such as the watcher of an open port, or if the runs are few or long.
 package alloctest
 
 import (

@@ -155,7 +155,7 @@ func TestCyclesDoNotAllocate(t *testing.T) {
 				}
 				// longer than a lease and every retry: all that runs by time has its turn
 				p.now += 3e9
-				if perRun := testing.AllocsPerRun(5,
+				if perRun := alloctest.PerRun(5,
 					func() { p.now += 50e6; p.cycle() }); perRun != 0 {
 					t.Errorf("%v allocations in a cycle of timers", perRun)
 				}

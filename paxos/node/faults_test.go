@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"wirepaxos/internal/alloctest"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/health"
 	"wirepaxos/paxos/wal"
@@ -67,7 +68,7 @@ func TestOneFaultInAllViews(t *testing.T) {
 		}
 		o.expect("degraded, 0 may fail: ok, not ready, ok", o.first)
 		report := func() { n.ownReport(o.Now, n.nodes[0]) }
-		if allocs := testing.AllocsPerRun(2, report); allocs != 0 {
+		if allocs := alloctest.PerRun(2, report); allocs != 0 {
 			t.Errorf("%v: the report of a fault takes %v allocations", kind, allocs)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/alloctest"
 	"wirepaxos/internal/paxos/statustext"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
@@ -313,7 +314,7 @@ func TestReportsDoNotAllocate(t *testing.T) {
 	o.leader.node.sendReports(0, false)
 	m := paxos.Message{From: peer, FromIncarnation: o.leader.node.Incarnation(),
 		Kind: wire.KindAdmin, Flags: health.Flag, Data: o.leader.node.reports.encoded[:]}
-	if allocs := testing.AllocsPerRun(2, func() { // more would fill the open frames
+	if allocs := alloctest.PerRun(2, func() { // more would fill the open frames
 		n.tickReports()
 		n.takeAdmin(&m)
 	}); allocs != 0 {

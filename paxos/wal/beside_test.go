@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/alloctest"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/paxos"
 )
@@ -242,7 +243,7 @@ func TestStepOfZerosAllocatesNothing(t *testing.T) {
 	x.must(err)
 	defer files.Close()
 	files.skipZeros = false
-	allocations := testing.AllocsPerRun(5, func() {
+	allocations := alloctest.PerRun(5, func() {
 		_, err := files.fill(1, fillStep)
 		x.must(err)
 	})

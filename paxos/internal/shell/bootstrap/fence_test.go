@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"wirepaxos/internal/alloctest"
 	"wirepaxos/paxos"
 )
 
@@ -110,7 +111,7 @@ func TestFenceOverTime(t *testing.T) {
 	run(asksPerRound, silent, true)
 	run(1, silent, false)
 	run(1, answer, true)
-	if n := testing.AllocsPerRun(5, func() { run(asksPerRound, answer, true) }); n != 0 {
+	if n := alloctest.PerRun(5, func() { run(asksPerRound, answer, true) }); n != 0 {
 		t.Errorf("a round allocates %v objects", n)
 	}
 	run((answerRounds-1)*asksPerRound, silent, true)

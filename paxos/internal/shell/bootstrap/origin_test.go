@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/alloctest"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/wire"
 )
@@ -134,7 +135,7 @@ func TestConflictsCostNothing(t *testing.T) {
 	}
 	drill := self.at(2, Led).recovered(20).movedTo("x")
 	one, two := drill.Encode(), self.at(2, Led).recovered(30).movedTo("y").Encode()
-	if n := testing.AllocsPerRun(5, func() {
+	if n := alloctest.PerRun(5, func() {
 		claims.Take(2, &self, Header{}, one)
 		claims.Take(2, &self, Header{}, two)
 	}); n != 0 {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/alloctest"
 	"wirepaxos/paxos/internal/core/wire"
 )
 
@@ -116,7 +117,7 @@ func TestFoundingWithAnOlderRelease(t *testing.T) {
 func TestPeek(t *testing.T) {
 	s := founded(t)
 	text := s.Encode()
-	allocs := testing.AllocsPerRun(3, func() {
+	allocs := alloctest.PerRun(3, func() {
 		if id, cluster := Peek(text); id != 1 || uint64(cluster) != s.Cluster {
 			t.Errorf("node %d of cluster %x", id, cluster)
 		}
