@@ -5,6 +5,7 @@ import (
 	"os"
 	"testing"
 
+	"wirepaxos/internal/stalltest"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/outbox"
 )
@@ -42,6 +43,25 @@ func TestNoteFindsZerosAtTheEnd(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A crash leaves the note behind the log. The next writer catches up, even if nobody wakes it.
+func TestStartBringsTheNoteUpToDate(t *testing.T) {
+	x := newOnFiles(t)
+	x.pass(1e9)
+	x.accept(0, batchOf(0), 0)
+	r := x.restart()
+	l := r.Log()
+	if r.reached() >= l.Newest() {
+		t.Fatal("the vote was recorded before the crash")
+	}
+	w := Start(l, x.files, false, func() {})
+	defer w.Stop()
+	stalltest.Await(t, "a note of the last vote", func() bool {
+		block, err := x.files.ReadEnd()
+		x.must(err)
+		return decodeNote(block, l.id).sequence == l.Newest()
+	})
 }
 
 func TestIdleLogWritesNothing(t *testing.T) {
