@@ -176,12 +176,16 @@ func (m *machine) run(c node.Config, port *nicPort) error {
 	return nil
 }
 
-// launch ends a start, and schedules the first turn.
+// launch ends a start, and schedules the first turn. Like a real writer, that of each log looks for
+// work without being woken.
 func (m *machine) launch() {
 	m.w.trace.event(m, "starts, incarnation %x", uint64(m.node.Incarnation()))
 	m.starts++
 	m.busyUntil = 0
 	m.wake(m.w.now)
+	for _, w := range m.logs {
+		m.writeLog(w.log)
+	}
 }
 
 // reportStart tells the checkers which roles start.

@@ -65,7 +65,7 @@ type place struct {
 	process   *guarantee.Process   // nil: none runs
 	volume    *volume              // nil: it is mounted
 	isWanted  bool                 // its supervisor restarts a process that ends by itself
-	loggedAt  int64                // when its acceptor last appended a record
+	loggedAt  int64                // when its acceptor last appended a record; see deferRecord
 
 	epoch  paxos.Epoch        // of the last membership that the model was told for it
 	doomed *guarantee.Process // it is killed when it delivers a change
@@ -252,6 +252,7 @@ func (o *ordinary) tick(count int) {
 			o.start(v)
 		}
 		if v.process == nil || v.process.Paused {
+			v.deferRecord(o.w.now)
 			continue
 		}
 		if count%4 == 0 {

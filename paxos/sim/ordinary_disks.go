@@ -32,6 +32,14 @@ func (o *ordinary) damageLog(st step) bool {
 	return true
 }
 
+// deferRecord is called while no process runs on a machine. Nothing records its last vote then, so
+// the time for that begins again with the next run.
+func (v *place) deferRecord(now int64) {
+	if now-v.loggedAt < guarantee.RecordNs {
+		v.loggedAt = now
+	}
+}
+
 // split divides the processes of the other voters: the first make a bare majority with v.
 func (c *composer) split(v *place) (with, without []*place) {
 	others := slices.DeleteFunc(someOf(&c.random, c.validPlaces(), places),

@@ -216,6 +216,29 @@ var shrunkHistories = []struct {
 		{verb: repairLinks, at: 0},
 		{verb: repairLinks, at: 1},
 		{afterMs: 5371, verb: keepQuiet}}},
+	{"zeros just after a crash and a start", 179942169600064, zerosAfterACrash(0)},
+	{"zeros a second after a crash and a start", 179942169600064, zerosAfterACrash(1000)},
+}
+
+// zerosAfterACrash kills node 3 before it has recorded its last votes. It starts again without a
+// majority, runs for some time, and is to lose the end of its log. Later a majority needs it.
+func zerosAfterACrash(runsMs int64) []step {
+	return []step{
+		{verb: killProcess, at: 3},
+		{verb: killProcess, at: 2},
+		{verb: killProcess, at: 1},
+		{afterMs: 640, verb: stopProcess, at: 0},
+		{verb: stopProcess, at: 4},
+		{afterMs: 360, verb: startProcess, at: 3},
+		{verb: startProcess, at: 2},
+		{afterMs: runsMs, verb: zeroLog, at: 2},
+		{verb: startProcess, at: 1},
+		{verb: startProcess, at: 2},
+		{afterMs: 1000, verb: startProcess, at: 4},
+		{verb: stopProcess, at: 3},
+		{afterMs: 3000, verb: zeroLog, at: 4},
+		{verb: startProcess, at: 3},
+		{verb: keepQuiet}}
 }
 
 var misledNodes = []step{
