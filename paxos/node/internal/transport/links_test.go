@@ -156,6 +156,23 @@ func TestQueuedVoteDoesNotLeaveUnderANewSeat(t *testing.T) {
 	}
 }
 
+// A frame names one join epoch, so a vote of the next one needs a frame of its own (M4).
+func TestOpenFrameTakesNoVoteOfANewJoinEpoch(t *testing.T) {
+	l := newLinked(t, nil)
+	for i, vote := range values(wire.KindStored, 2, 10) {
+		l.here.SetJoinEpoch(acceptor5, paxos.Epoch(1+i))
+		l.here.say(acceptor5, nodes(6), vote)
+	}
+	l.turns(10)
+	var got []paxos.Epoch
+	for _, m := range l.got {
+		got = append(got, m.FromSeat)
+	}
+	if want := []paxos.Epoch{1, 2}; !slices.Equal(got, want) {
+		t.Errorf("the votes arrive under the join epochs %v, want %v", got, want)
+	}
+}
+
 func TestOnlyTheLostFragmentIsSentAgain(t *testing.T) {
 	l := newLinked(t, nil)
 	fragments := values(wire.KindAccept, 12, 1024)
