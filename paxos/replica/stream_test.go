@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -469,8 +470,9 @@ func streamUnderFaults(t *testing.T, commands uint64) {
 }
 
 // BenchmarkLoneCommand sends one command at a time through a stream, to three replicas with logs on
-// disk. It reports what the stream and all replicas allocate for the median command, since their
-// periodic checks of files allocate too.
+// disk. It reports what the stream and all replicas allocate for a command. Their periodic checks
+// of files allocate too, and on a busy machine most commands last long enough to meet one. So the
+// figure is the median of the quickest tenth.
 func BenchmarkLoneCommand(b *testing.B) {
 	d := newDurable(b)
 	d.keyFile = newKeyFile(b)
@@ -489,13 +491,23 @@ func BenchmarkLoneCommand(b *testing.B) {
 	for range 200 {
 		submit()
 	}
-	var allocations []uint64
+	type sample struct {
+		took        time.Duration
+		allocations uint64
+	}
+	var samples []sample
 	var before, after runtime.MemStats
 	for b.Loop() {
+		began := time.Now()
 		runtime.ReadMemStats(&before)
 		submit()
 		runtime.ReadMemStats(&after)
-		allocations = append(allocations, after.Mallocs-before.Mallocs)
+		samples = append(samples, sample{time.Since(began), after.Mallocs - before.Mallocs})
+	}
+	slices.SortFunc(samples, func(x, y sample) int { return cmp.Compare(x.took, y.took) })
+	var allocations []uint64
+	for _, quick := range samples[:len(samples)/10+1] {
+		allocations = append(allocations, quick.allocations)
 	}
 	slices.Sort(allocations)
 	b.ReportMetric(float64(allocations[len(allocations)/2]), "allocs/op")
