@@ -1,6 +1,9 @@
 // Package alloctest counts the allocations of one goroutine. testing.AllocsPerRun counts those of
 // the whole process, to which the runtime and other goroutines add. So use this package if other
 // goroutines run, such as the watcher of an open port, or if the runs are few or long.
+//
+// Allocations on stacks of 32 frames or more count whatever their goroutine. A replica's applier
+// has such a stack, so beside a busy replica take the mean of many short runs instead.
 package alloctest
 
 import (

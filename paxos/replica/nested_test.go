@@ -5,8 +5,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"wirepaxos/internal/alloctest"
 )
 
 // nester is a journal that calls a function from Apply.
@@ -85,7 +83,7 @@ func TestCallOfAnotherClusterIsNotNested(t *testing.T) {
 	}})
 	go other.Submit(ctx, []byte("hold"))
 	<-entered
-	if n := alloctest.PerRun(10, func() { other.applier.isCaller() }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() { other.applier.isCaller() }); n != 0 {
 		t.Errorf("an ordinary caller allocates %v objects", n)
 	}
 	_, err := r.Submit(ctx, nil)

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"wirepaxos/internal/alloctest"
 )
 
 func TestSlowLog(t *testing.T) {
@@ -70,7 +68,7 @@ func TestSlowLogRing(t *testing.T) {
 		}
 	}
 	reader.do("CONFIG SET slowlog-max-len 1")
-	if n := alloctest.PerRun(10, add); n != 0 {
+	if n := testing.AllocsPerRun(1000, add); n != 0 {
 		t.Errorf("an entry takes %v allocations", n)
 	}
 }
