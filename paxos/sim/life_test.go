@@ -112,11 +112,22 @@ func (l *life) until(goal string, machines []*machine, done func(*machine) bool)
 // found waits until each replica of the new cluster has its first checkpoint.
 func (l *life) found() { l.until("every replica has one log", l.machines, (*machine).hasOneLog) }
 
-// write lets the clients write until the log's growth has made every replica write a checkpoint,
+// checkpointsWritten are enough to fall on different places of a segment, and to reuse segments.
+const checkpointsWritten = 14
+
+// write lets the clients write until the log's growth has made every replica write its checkpoints,
 // and has made one create a segment.
 func (l *life) write() {
 	before := l.segments()
-	l.until("every replica has a new checkpoint", l.machines, hasCheckpointPast(l.suite.Answered()))
+	for range checkpointsWritten {
+		l.until("every replica has a new checkpoint", l.machines,
+			hasCheckpointPast(l.suite.Answered()))
+	}
+	l.growLog(before)
+}
+
+// growLog lets the clients write until the logs have more segments than before.
+func (l *life) growLog(before int) {
 	l.until("a log has grown", l.machines[:1], func(*machine) bool { return l.segments() > before })
 }
 
@@ -151,7 +162,8 @@ func (l *life) leaveOneBehind() {
 	l.faults.cutOff(absent, false, -1)
 }
 
-// restart stops all replicas under load, and lets the supervisor start them.
+// restart stops all replicas under load, and lets the supervisor start them. A recovered log then
+// has to create a segment.
 func (l *life) restart() {
 	l.pass(10 * ms)
 	for _, m := range l.machines {
@@ -165,6 +177,8 @@ func (l *life) restart() {
 			l.features[fromCheckpointAndLog]++
 		}
 	}
+	l.until("every replica is ready", l.machines, (*machine).isReady)
+	l.growLog(l.segments())
 }
 
 const fromCheckpointAndLog = "starts from checkpoint and log"

@@ -263,13 +263,14 @@ func TestLifeHasEachStage(t *testing.T) {
 		{fileOperation{writing, opOverwrite, "log", 30}, 3},
 		{fileOperation{writing, opCreate, "log", 1}, 1},
 		{fileOperation{writing, opOverwrite, "end", 1}, 3}, // at a change of segment
-		{fileOperation{writing, opRename, "checkpoint", 1}, 3},
+		{fileOperation{writing, opRename, "checkpoint", checkpointsWritten}, 3},
 		{fileOperation{absence, opWrite, scratchPath, 1}, 2}, // sender and receiver
 		{fileOperation{absence, opRead, scratchPath, 1}, 2},
 		{fileOperation{stopping, opOverwrite, "log", 1}, 3},
 		{fileOperation{stopping, opOverwrite, "end", 1}, 3},
 		{fileOperation{restart, opRead, "checkpoint", 3}, 3},
 		{fileOperation{restart, opLoad, "log", 3}, 3},
+		{fileOperation{restart, opCreate, "log", 1}, 1},
 	} {
 		got := 0
 		for i := range r.machines {
