@@ -1,17 +1,16 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
-	"runtime/pprof"
 	"strings"
 	"testing"
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
+	"wirepaxos/internal/alloctest"
 	"wirepaxos/internal/tier"
 )
 
@@ -27,10 +26,8 @@ func profileHeap() (write func()) {
 	runtime.MemProfileRate = 1
 	return func() {
 		runtime.MemProfileRate = 0
-		runtime.GC() // a profile ends with the last collection
-		var text bytes.Buffer
-		_ = pprof.Lookup("allocs").WriteTo(&text, 1)
-		_ = os.WriteFile(filepath.Join(dir, fmt.Sprint(os.Getpid())), text.Bytes(), 0o600)
+		profile := []byte(alloctest.Profile())
+		_ = os.WriteFile(filepath.Join(dir, fmt.Sprint(os.Getpid())), profile, 0o600)
 	}
 }
 
@@ -45,10 +42,7 @@ func checkHeapProfiles(t *testing.T, dir string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, records, _ := strings.Cut(string(text), "\n") // behind the sums
-		for record := range strings.SplitSeq(records, "\n\n") {
-			var objects, other int
-			_, _ = fmt.Sscanf(record, "%d: %d [%d:", &other, &other, &objects)
+		for record, objects := range alloctest.Records(string(text)) {
 			has := func(function string) bool { return strings.Contains(record, function) }
 			switch onLoop := has("dataplane.(*Loop).cycle"); {
 			case has("dataplane.(*inspection).run") && onLoop:

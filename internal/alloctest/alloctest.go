@@ -1,14 +1,13 @@
 // Package alloctest counts the allocations of one goroutine. testing.AllocsPerRun counts those of
 // the whole process, to which the runtime and other goroutines add. So use this package if other
 // goroutines run, such as the watcher of an open port, or if the runs are few or long.
-//
-// Allocations on stacks of 32 frames or more count whatever their goroutine. A replica's applier
-// has such a stack, so beside a busy replica take the mean of many short runs instead.
 package alloctest
 
 import (
+	"fmt"
+	"iter"
 	"runtime"
-	"slices"
+	"runtime/pprof"
 	"strings"
 )
 
@@ -16,14 +15,20 @@ import (
 // which tiny objects that share 16 bytes count once. Parallel tests must not call it.
 func PerRun(runs int, f func()) int {
 	f()
-	before, rate := profiled(), runtime.MemProfileRate
+	before := profiled()
+	sampleAll(runs, f)
+	return (profiled() - before) / runs
+}
+
+// sampleAll runs f while the heap profile takes every allocation.
+func sampleAll(runs int, f func()) {
+	rate := runtime.MemProfileRate
 	runtime.MemProfileRate = 1
 	defer func() { runtime.MemProfileRate = rate }()
 	for range runs {
 		runtime.GC() // so that a run's first tiny object begins a block, and counts
 		measure(f)
 	}
-	return (profiled() - before) / runs
 }
 
 // measure marks the stacks that count.
@@ -31,23 +36,45 @@ func PerRun(runs int, f func()) int {
 //go:noinline
 func measure(f func()) { f() }
 
+// maxFrames is the depth at which package pprof truncates a stack. runtime.MemProfile does so at 32
+// frames, which ordinary goroutines exceed.
+const maxFrames = 128
+
 // profiled returns the number of objects that were ever allocated below measure. A truncated stack
 // may lack that frame, and counts too.
-func profiled() (objects int) {
-	runtime.GC() // publishes the profile
-	var records []runtime.MemProfileRecord
-	for n, fits := 0, false; !fits; {
-		records = make([]runtime.MemProfileRecord, 2*n)
-		n, fits = runtime.MemProfile(records, true)
-	}
-	for _, r := range records {
-		if len(r.Stack()) == len(r.Stack0) || slices.ContainsFunc(r.Stack(), isMeasure) {
-			objects += int(r.AllocObjects)
+func profiled() (sum int) {
+	for record, objects := range Records(Profile()) {
+		addresses, frames, _ := strings.Cut(record, "\n")
+		isTruncated := strings.Count(addresses, " 0x") >= maxFrames
+		if isTruncated || strings.Contains(frames, "/alloctest.measure+") {
+			sum += objects
 		}
 	}
-	return objects
+	return sum
 }
 
-func isMeasure(pc uintptr) bool {
-	return strings.HasSuffix(runtime.FuncForPC(pc).Name(), "/alloctest.measure")
+// Profile returns the heap profile of the process, as text.
+func Profile() string {
+	runtime.GC() // a profile ends with the last collection
+	var text strings.Builder
+	_ = pprof.Lookup("allocs").WriteTo(&text, 1) // a Builder returns no error
+	return text.String()
+}
+
+// Records yields each stack of a Profile, with the number of objects that were ever allocated on
+// it.
+func Records(profile string) iter.Seq2[string, int] {
+	return func(yield func(string, int) bool) {
+		_, records, _ := strings.Cut(profile, "\n") // behind the sums
+		for record := range strings.SplitSeq(records, "\n\n") {
+			var objects, other int
+			_, err := fmt.Sscanf(record, "%d: %d [%d:", &other, &other, &objects)
+			if err != nil { // the statistics at the end
+				continue
+			}
+			if !yield(record, objects) {
+				return
+			}
+		}
+	}
 }

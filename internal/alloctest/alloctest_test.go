@@ -17,8 +17,8 @@ func allocateAt(depth int) {
 }
 
 func TestCountsOwnAllocations(t *testing.T) {
-	if n := PerRun(5, func() { allocateAt(0); allocateAt(100) }); n != 2 {
-		t.Errorf("%d allocations, want 2", n)
+	if n := PerRun(5, func() { allocateAt(0); allocateAt(100); allocateAt(300) }); n != 3 {
+		t.Errorf("%d allocations, want 3", n)
 	}
 }
 
@@ -27,7 +27,7 @@ func TestLeavesOutOtherGoroutines(t *testing.T) {
 	defer close(asked)
 	go func() {
 		for range asked {
-			allocateAt(0)
+			allocateAt(100) // deeper than the stacks of runtime.MemProfile
 		}
 	}()
 	if n := PerRun(5, func() {
