@@ -46,8 +46,8 @@ var (
 	errBroken   = errors.New("QEMU's own NIC broke, and is dead from then on")
 )
 
-// arguments returns QEMU's arguments, and the files that it inherits.
-func (m *machine) arguments(q *qemu) (args []string, files []*os.File) {
+// arguments returns QEMU's arguments, and the files that it inherits. clock is for the kernel.
+func (m *machine) arguments(q *qemu, clock string) (args []string, files []*os.File) {
 	shape := shapes[cmp.Or(m.kit.lab.shape, "small")]
 	if m.kit.lab.counts {
 		shape = countingShape
@@ -55,8 +55,8 @@ func (m *machine) arguments(q *qemu) (args []string, files []*os.File) {
 	// On a busy host the kernel would distrust its timers. It would then read the time from an
 	// emulated device, which holds up all cores.
 	kernel := fmt.Sprintf("console=ttyS0 quiet mitigations=off panic=-1 oops=panic "+
-		"no_timer_check tsc=reliable %s %s %s%d",
-		m.kit.lab.kernel, shape.kernel, script.FirstArgument, m.first)
+		"no_timer_check tsc=reliable %s %s %s %s%d",
+		clock, m.kit.lab.kernel, shape.kernel, script.FirstArgument, m.first)
 	args = append([]string{"-nodefaults", "-no-user-config", "-no-reboot", "-display", "none",
 		"-monitor", "none",
 		"-chardev", "stdio,id=console,signal=off", "-serial", "chardev:console", "-M", "q35",
@@ -84,9 +84,13 @@ func (m *machine) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	clock, err := m.clockArgument()
+	if err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	args, files := m.arguments(q)
+	args, files := m.arguments(q, clock)
 	cmd := exec.CommandContext(ctx, q.command[0], append(q.command[1:], args...)...)
 	cmd.Env, cmd.ExtraFiles, cmd.WaitDelay = q.env, files, 2*time.Second
 	// The kernel kills QEMU when the thread that started it ends, and so when this process does.
