@@ -7,11 +7,12 @@ import (
 	"syscall"
 	"testing"
 
+	"wirepaxos/internal/paxos/clustertest"
 	"wirepaxos/internal/tier"
 )
 
 // TestClusterLocal runs the commands that "cluster new --local" prints from another directory. It
-// only shortens the client's run.
+// only claims ports, and shortens the client's run.
 func TestClusterLocal(t *testing.T) {
 	tier.System(t)
 	t.Parallel()
@@ -27,6 +28,7 @@ func TestClusterLocal(t *testing.T) {
 	if p.status() != 0 {
 		t.Fatal(p.Stderr.String())
 	}
+	clustertest.ClaimPorts(t, file.Name())
 	var commands []string
 	for line := range strings.Lines(p.Stderr.String()) {
 		if command, ok := strings.CutPrefix(line, "  "); ok {

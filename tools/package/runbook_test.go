@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/internal/paxos/clustertest"
 	"wirepaxos/internal/releasetest"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
@@ -45,7 +46,7 @@ func newSite(t *testing.T, program string) *site {
 		must(t, os.MkdirAll(filepath.Join(s.folder, sub), 0o755))
 	}
 	s.sh("wirepaxos cluster new --local 3 > /etc/wirepaxos/cluster.toml 2>/dev/null")
-	s.claimPorts()
+	clustertest.ClaimPorts(t, s.here("/etc/wirepaxos/cluster.toml"))
 	s.sh("mv /etc/wirepaxos/cluster.state /var/lib/wirepaxos")
 	s.sh(`sed -i 's/^storage .*/storage = "wal"/' /etc/wirepaxos/cluster.toml`)
 	t.Cleanup(func() {
