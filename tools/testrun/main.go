@@ -73,7 +73,7 @@ func main() {
 			"[flags of go test]")
 	}
 	r := &results{out: os.Stdout, flags: os.Args[2:],
-		gotestsum: must(output("go", "-C", "tools/gotestsum", "tool", "-n", "gotestsum")),
+		gotestsum: must(buildTool("tools/gotestsum", gotestsum)),
 		logs:      must(os.MkdirTemp("", "wirepaxos-"+os.Args[1]+"-"))}
 	r.cache, _ = debian.CacheFolder() // without one, every run links all programs
 	// Debug symbols double a link's time, also for the programs that tests build.
@@ -103,11 +103,15 @@ func quick(r *results) {
 
 func lint(r *results) {
 	r.check("lint", "go", "run", "./tools/lint")
-	for _, module := range modules {
-		r.vet(module)
-	}
-	r.check("vet without tags", "env", buildtest.LessGC, "go", "vet", "./...")
-	r.check("api", "env", buildtest.LessGC, "make", "-s", "api")
+	r.vet(".")
+	beside(func() { // a nested module often waits for one large package
+		for _, module := range modules[1:] {
+			r.vet(module)
+		}
+	}, func() {
+		r.check("vet without tags", "env", buildtest.LessGC, "go", "vet", "./...")
+		r.check("api", "env", buildtest.LessGC, "make", "-s", "api")
+	})
 }
 
 // vet runs go vet and staticcheck on all files of a module.
@@ -117,7 +121,7 @@ func (r *results) vet(module string) {
 		return
 	}
 	r.check("vet "+module, "env", buildtest.LessGC, "go", "-C", module, "vet", tags, "./...")
-	linter := must(output("go", "tool", "-n", "staticcheck"))
+	linter := must(buildTool(".", staticcheck))
 	r.check("staticcheck "+module, "env", "-C", module, buildtest.LessGC, linter, tags, "./...")
 }
 

@@ -67,11 +67,11 @@ func TestHang(t *testing.T) { select {} }
 
 // newResults returns a function that makes empty results. Call it before leaving this folder.
 func newResults(t *testing.T) func() (*results, *strings.Builder) {
-	path := buildtest.Run(t, exec.Command("go", "-C", "../gotestsum", "tool", "-n", "gotestsum"))
+	buildtest.Run(t, exec.Command("go", "-C", "../gotestsum", "mod", "download"))
+	path := must(buildTool("../gotestsum", gotestsum))
 	return func() (*results, *strings.Builder) {
 		out := &strings.Builder{}
-		return &results{out: out, gotestsum: strings.TrimSpace(string(path)),
-			logs: t.TempDir()}, out
+		return &results{out: out, gotestsum: path, logs: t.TempDir()}, out
 	}
 }
 

@@ -25,7 +25,7 @@ func TestOnlyStoreCompilesTrees(t *testing.T) {
 		"./cmd/paxoskv/internal/sentinel")
 	for line := range strings.Lines(objects) {
 		name, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		found := treeCode.FindString(goTool("tool", "nm", file))
+		found := treeCode.FindString(goTool("run", "cmd/nm", file)) // go tool ignores GOFLAGS
 		switch {
 		case name == "store" && found == "":
 			t.Error("the pattern does not find the trees in package store")
