@@ -36,7 +36,8 @@ func TestOffsetsMatchDebugInformation(t *testing.T) {
 	tier.System(t)
 	program := filepath.Join(t.TempDir(), "empty")
 	must(t, os.WriteFile(program+".go", []byte("package main\nfunc main() {}\n"), 0o644))
-	must(t, exec.Command("go", "build", "-ldflags=-w=0", "-o", program, program+".go").Run())
+	must(t, exec.Command("go", "build", "-gcflags=runtime=-dwarf=true", "-ldflags=-w=0",
+		"-o", program, program+".go").Run())
 	f, err := elf.Open(program)
 	must(t, err)
 	defer f.Close()

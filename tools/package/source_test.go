@@ -71,11 +71,12 @@ func TestLongGuideFromGit(t *testing.T) {
 	run(t, "git", "clone", "--quiet", "--bare", "../..", server+"/wirepaxos.git")
 	run(t, "git", "-C", server+"/wirepaxos.git", "update-ref", "refs/heads/main", "HEAD")
 	known := strings.Fields(run(t, "go", "env", "GOMODCACHE", "GOPROXY"))
+	flags := strings.TrimSpace(run(t, "go", "env", "GOFLAGS")) // to share compiled packages
 	script := exec.CommandContext(t.Context(), "bash", "-ec", guideScript(t))
 	script.Dir = module
 	script.Env = append(os.Environ(), "GOBIN="+module+"/bin", "CGO_ENABLED=0",
 		"PATH="+module+"/bin:"+os.Getenv("PATH"),
-		"GOFLAGS=-trimpath -modcacherw -vet=off -ldflags=-w", "GOMODCACHE="+t.TempDir(),
+		"GOFLAGS="+flags+" -trimpath -modcacherw -vet=off -ldflags=-w", "GOMODCACHE="+t.TempDir(),
 		"GOSUMDB=off",
 		"GOPROXY=file://"+known[0]+"/cache/download,"+known[1], "GOPRIVATE=git.invalid",
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+server+"/.insteadOf",
