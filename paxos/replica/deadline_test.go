@@ -80,17 +80,17 @@ func TestExpireFollowsTheLog(t *testing.T) {
 		"0:2562047h47m16.854775807s 9: 9:a": "2562047h47m16.854775807s a",
 	} {
 		m := &alarms{}
-		p := NewPassive(cluster.New(), m, nil)
+		p := NewPassive(cluster.New(), m, nil, nil)
 		feedLog(p, log)
 		p.Apply()
 		restored := &alarms{}
-		p = NewPassive(cluster.New(), restored, nil)
+		p = NewPassive(cluster.New(), restored, nil, nil)
 		for entry := range strings.FieldsSeq(log) {
 			feedLog(p, entry)
 			var snapshot bytes.Buffer
 			must(t, p.Checkpoint()(&snapshot))
 			restored = &alarms{}
-			p = NewPassive(cluster.New(), restored, nil)
+			p = NewPassive(cluster.New(), restored, nil, nil)
 			must(t, p.Restore(&snapshot))
 		}
 		if strings.Join(m.History, " ") != want || !slices.Equal(m.History, restored.History) {
@@ -102,7 +102,7 @@ func TestExpireFollowsTheLog(t *testing.T) {
 // The loop leaves Expire to the goroutine, and only a near deadline wakes it.
 func TestLoopNeverExpires(t *testing.T) {
 	m, wakes := &alarms{}, 0
-	p := NewPassive(cluster.New(), m, nil)
+	p := NewPassive(cluster.New(), m, nil, nil)
 	hook := p.Share(func() int64 { return 0 }, func() { wakes++ })
 	feedLog(p, "0:1h 0:1ms 0:1s 2:a")
 	hook.Cycle(0)
@@ -125,7 +125,7 @@ func TestDatabaseReplaysTicks(t *testing.T) {
 	for stop := range log {
 		m := alarmsOnDisk{&alarms{}}
 		for _, entries := range [][]string{log[:stop], log} {
-			p := NewPassive(f, m, nil)
+			p := NewPassive(f, m, nil, nil)
 			must(t, p.applier.openDatabase(m, f))
 			for i, entry := range entries {
 				if len(entries) > stop && i < stop && !p.applier.mayBeAhead() {

@@ -25,11 +25,12 @@ type Passive struct {
 	calls int
 }
 
-// NewPassive makes a replica for one run of a node. sent gets each value that the client
-// takes, before it leaves.
-func NewPassive(f *cluster.File, m Machine, sent func(id client.SessionID, sequence uint64,
-	value []byte)) *Passive {
+// NewPassive makes a replica for one run of a node. memory is as in node.Config. sent gets each
+// value that the client takes, before it leaves.
+func NewPassive(f *cluster.File, m Machine, memory func(n int) []byte,
+	sent func(id client.SessionID, sequence uint64, value []byte)) *Passive {
 	p := &Passive{}
+	p.applier.ring.memory = memory
 	p.init(f, m)
 	p.applier.share.clock = func() int64 { return 0 } // its owner has the time: see Share
 	p.applier.pace.clock = p.applier.share.clock

@@ -51,7 +51,7 @@ const rigStart = time.Hour
 func newTickerRig(m dueTimers) *tickerRig {
 	c := &tickerRig{machine: m, leads: true, level: wire.LevelLongTicks}
 	c.machine.at -= time.Millisecond // so that it has passed at m.at
-	c.Passive = NewPassive(cluster.New(), &c.machine, nil)
+	c.Passive = NewPassive(cluster.New(), &c.machine, nil, nil)
 	c.applier.share.clock = func() int64 { return int64(c.machine.spent) }
 	c.reads.ticker.leads = func() bool { return c.leads }
 	c.queue.caughtUp.Store(true)

@@ -35,7 +35,7 @@ type ledger struct {
 // newLedger makes the application of a process that starts with c.
 func newLedger(v *server, c *node.Config) *ledger {
 	l := &ledger{v: v, readySince: never, startedAt: v.w.now}
-	r := replica.NewPassive(c.File, l, func(client.SessionID, uint64, []byte) {})
+	r := replica.NewPassive(c.File, l, c.Memory, func(client.SessionID, uint64, []byte) {})
 	l.replica, c.Takes = r, r.Takes
 	c.Deliver = func(_ paxos.NodeID, d *paxos.Delivery) {
 		r.Deliver(d)

@@ -68,7 +68,7 @@ func (m *machine) startHost(c *node.Config) {
 	h := &host{m: m, random: r, all: m.w.registry.learners[id], reader: m.newReader(id),
 		app: application{w: m.w}, sessions: map[uint64]client.SessionID{},
 		dueAt: m.clock.local(m.w.now), isPatient: r.percent(50)}
-	h.replica = replica.NewPassive(m.file, h.stateMachine(), h.onSend)
+	h.replica = replica.NewPassive(m.file, h.stateMachine(), c.Memory, h.onSend)
 	m.host, c.Takes = h, h.replica.Takes
 	c.States = func(paxos.NodeID) node.State { return h }
 	c.Readers = func(paxos.NodeID) node.Reader { return h }

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/tier"
 )
@@ -37,7 +40,15 @@ func isQuick(profile string, seed uint64) bool {
 
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400) // each run allocates a whole cluster
+	adviseHugePages()
 	m.Run()
+}
+
+// adviseHugePages asks for huge pages for the next gigabyte of the heap, which Go reuses for all
+// runs. In a virtual machine that saves page faults and misses of the TLB.
+func adviseHugePages() {
+	_ = unix.Madvise(make([]byte, 1<<30), unix.MADV_HUGEPAGE) // ordinary pages work too
+	runtime.GC()
 }
 
 func TestSeeds(t *testing.T) {
