@@ -46,9 +46,14 @@ var (
 	errBroken   = errors.New("QEMU's own NIC broke, and is dead from then on")
 )
 
+// emulatedCPU does not claim that `rep movsb` and `rep stosb` are fast (erms, fsrm). QEMU executes
+// them byte by byte, so the guest clears and copies memory faster without them.
+const emulatedCPU = "max,-erms,-fsrm"
+
 // arguments returns QEMU's arguments, and the files that it inherits. clock is for the kernel.
 func (m *machine) arguments(q *qemu, clock string) (args []string, files []*os.File) {
 	shape := shapes[cmp.Or(m.kit.lab.shape, "small")]
+	shape.kernel += " init_on_alloc=0" // Debian's kernels would clear all memory that they allocate
 	if m.kit.lab.counts {
 		shape = countingShape
 	}
@@ -70,9 +75,9 @@ func (m *machine) arguments(q *qemu, clock string) (args []string, files []*os.F
 	case m.accel == "kvm":
 		args = append(args, "-accel", "kvm", "-cpu", "host")
 	case m.kit.lab.isStock(): // more threads than the host has cores would spin for each other
-		args = append(args, "-accel", "tcg,thread=single", "-cpu", "max")
+		args = append(args, "-accel", "tcg,thread=single", "-cpu", emulatedCPU)
 	default:
-		args = append(args, "-accel", "tcg,thread=multi", "-cpu", "max")
+		args = append(args, "-accel", "tcg,thread=multi", "-cpu", emulatedCPU)
 	}
 	ofNICs, files := m.kit.lab.nicArguments(m.folder, m.taps)
 	return append(args, ofNICs...), files
