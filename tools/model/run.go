@@ -163,7 +163,7 @@ func (t tools) do(ctx context.Context, models string, r run) (f found, err error
 		generate = append(generate, "-D"+macro)
 	}
 	do(t.spin, append(generate, "-a", filepath.Join(models, r.model+".pml"))...)
-	options, search := []string{"-O2", "-DSAFETY", "-DNOCLAIM"}, []string{maxDepth}
+	options, search := []string{"-O1", "-DSAFETY", "-DNOCLAIM"}, []string{maxDepth}
 	if r.breaks {
 		options[0] = "-O0" // compiling takes longer than the search
 		search = append(search, smallTable)
