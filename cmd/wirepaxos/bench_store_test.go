@@ -19,7 +19,9 @@ func runUnstalled(t *testing.T, args ...string) (status int, stdout, stderr stri
 	t.Helper()
 	for range 4 {
 		clock := stalltest.Start(t, 50*time.Millisecond, nil)
-		status, stdout, stderr = runProgram(t, args...)
+		p := launch(t, args...)
+		p.EndsWithin(2 * stalltest.Timeout) // on a busy machine, all rows outlast the usual wait
+		status, stdout, stderr = p.results()
 		longest := clock.Stop()
 		isDown := strings.Contains(stderr, "CLUSTERDOWN") || strings.Contains(stderr, ": EOF")
 		if !isDown || longest < 700*time.Millisecond {

@@ -163,7 +163,12 @@ func runProgram(t *testing.T, args ...string) (status int, stdout, stderr string
 	if args[0] == "demo" || args[0] == "bench" {
 		notShort(t)
 	}
-	p := launch(t, args...)
+	return launch(t, args...).results()
+}
+
+// results waits for the end, and returns the exit status and what the program has printed.
+func (p *program) results() (status int, stdout, stderr string) {
+	p.t.Helper()
 	status = p.status()
 	p.leavesNothing()
 	return status, p.Stdout.String(), stall.ReplaceAllString(p.Stderr.String(), "")
