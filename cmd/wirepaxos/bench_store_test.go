@@ -19,7 +19,7 @@ func runUnstalled(t *testing.T, args ...string) (status int, stdout, stderr stri
 	t.Helper()
 	for range 4 {
 		clock := stalltest.Start(t, 50*time.Millisecond, nil)
-		p := launch(t, args...)
+		p := begin(t, args...)
 		p.EndsWithin(2 * stalltest.Timeout) // on a busy machine, all rows outlast the usual wait
 		status, stdout, stderr = p.results()
 		longest := clock.Stop()
