@@ -30,7 +30,7 @@ var countingLab = &lab{name: igbLab.name, flavour: igbLab.flavour, newQEMU: true
 // Random numbers and the date are fixed, so that runs repeat. For that QEMU also records the run,
 // although nobody replays it: its main loop and the CPU's thread then exclude each other.
 var countingShape = shape{kernel: "nokaslr", qemu: "-smp 1 -m 2048 -accel tcg " +
-	"-cpu max,-erms,-fsrm -icount shift=0,sleep=off,rr=record,rrfile=/dev/null " +
+	"-cpu " + emulatedCPU + " -icount shift=0,sleep=off,rr=record,rrfile=/dev/null " +
 	"-seed 1 -rtc clock=vm,base=2026-01-01"}
 
 // countedSetups are the columns of the table. Busy polling is not among them: it needs a loop that
