@@ -121,8 +121,7 @@ func (r *results) vet(module string) {
 		return
 	}
 	r.check("vet "+module, "env", buildtest.LessGC, "go", "-C", module, "vet", tags, "./...")
-	linter := must(buildTool(".", staticcheck))
-	r.check("staticcheck "+module, "env", "-C", module, buildtest.LessGC, linter, tags, "./...")
+	r.check("staticcheck "+module, "env", "-C", module, buildtest.LessGC, linter(), tags, "./...")
 }
 
 // Tests wait more than they compute, so two cores have time for five packages. More would cost CPU

@@ -1,10 +1,15 @@
 package main
 
+import "sync"
+
 // The tools that a go.mod pins.
 const (
 	gotestsum   = "gotest.tools/gotestsum"
 	staticcheck = "honnef.co/go/tools/cmd/staticcheck"
 )
+
+// linter returns the path of staticcheck, which checks all modules.
+var linter = sync.OnceValue(func() string { return must(buildTool(".", staticcheck)) })
 
 // buildTool returns the path of a module's tool in Go's build cache. `go tool` would ignore the
 // build flags in GOFLAGS, and compile the standard library a second time.
