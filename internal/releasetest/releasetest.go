@@ -27,6 +27,7 @@ var releases = []release{
 	{"0.8.0", "8e898bd44b1b7d3d020b9403199addc26a255a82"},
 	{"0.9.0", "865f00cccf50fa0609e6c453b6f91d45fff59dca"},
 	{"0.10.0", "f3575cd1d2a5f309647aafa2ebfd55e1daf58613"},
+	{"0.11.0", "6905073feb8c0124ebc75c89525f20c6eae23d63"},
 }
 
 // Last returns the version of the last release.

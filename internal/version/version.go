@@ -8,7 +8,7 @@ import (
 )
 
 // current is the top section of CHANGELOG.md. It ends in -dev while that is "Unreleased".
-const current = "v0.11.0"
+const current = "v0.12.0-dev"
 
 // Of returns the version of a build's main module. The go command derives it from git tags, and
 // says v0.0.0 or "(devel)" without one. For wirepaxos, Of then returns the source's own version,

@@ -23,7 +23,7 @@ import (
 
 // writers has the first release with each level. This tree writes the levels that have none.
 var writers = map[uint32]string{0: "0.1.0", 1: "0.2.0", 2: "0.2.0", 3: "0.2.0", 4: "0.3.0",
-	5: "0.3.0", 6: "0.3.0", 7: "0.4.0", 8: "0.7.0", 9: "0.10.0"}
+	5: "0.3.0", 6: "0.3.0", 7: "0.4.0", 8: "0.7.0", 9: "0.10.0", 10: "0.11.0"}
 
 // buildWriter returns a store whose clusters rise to a level.
 func buildWriter(t *testing.T, level uint32) string {

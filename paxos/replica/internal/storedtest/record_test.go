@@ -16,7 +16,7 @@ import (
 
 // writers has a release with each library level. This tree writes the levels that have none.
 var writers = map[uint32]string{0: "0.3.0", 1: "0.4.0", 2: "0.4.0", 3: "0.4.0", 4: "0.4.0",
-	5: "0.5.0", 6: "0.7.0", 7: "0.8.0", 8: "0.10.0"}
+	5: "0.5.0", 6: "0.7.0", 7: "0.8.0", 8: "0.10.0", 9: "0.11.0"}
 
 const thisPackage = "paxos/replica/internal/storedtest"
 
