@@ -58,9 +58,9 @@ replica needs an identity: run "wirepaxos acceptor init" on its machine.
   --groups N  a file with several consensus groups
   --from      an EMPTY cluster like another; "cluster recover" keeps the data` + usage.More +
 	`With --peers it prints the file that is equivalent to that flag of the other
-commands, with only what differs from the defaults. It needs no identities: the
-replicas bootstrap the cluster at their first start. Add to it what flags cannot
-say. A cluster may change between the flag and this file at any restart.
+commands, with only what differs from the defaults. It needs no identities: start
+the replicas, and run "wirepaxos admin bootstrap" once. Add to it what flags
+cannot say. A cluster may change between the flag and this file at any restart.
 
 With --local N it prints a complete file instead: N replicas and a client on
 this machine, over UDP on the loopback. It needs no root and no NIC. The

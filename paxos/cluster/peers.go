@@ -158,7 +158,7 @@ func (f *File) Set(setting string) error {
 
 // encodeShort is Encode for a cluster that is not bootstrapped yet. It leaves out all defaults.
 func (f *File) encodeShort() []byte {
-	text := fmt.Appendf(nil, "cluster = %q # the replicas bootstrap it at their first start\n",
+	text := fmt.Appendf(nil, "cluster = %q # \"wirepaxos admin bootstrap\" begins the cluster\n",
 		autoID)
 	plain := defaults()
 	for _, s := range f.settings() {

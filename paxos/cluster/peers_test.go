@@ -86,7 +86,7 @@ func TestFileOfPeersIsShortAndEquivalent(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := f.Encode()
-	const want = `cluster = "auto" # the replicas bootstrap it at their first start
+	const want = `cluster = "auto" # "wirepaxos admin bootstrap" begins the cluster
 groups = 2
 transport = "udp"
 encrypt = true

@@ -91,7 +91,7 @@ func (d *StateDirs) BeginAnew(f *cluster.File, id uint64, output io.Writer) (his
 	err error) {
 	if f.Storage != cluster.StorageWAL {
 		return nil, fmt.Errorf("%s says storage = %q, so its learners have nothing on disk: "+
-			"`wirepaxos cluster new --from` without --state begins an empty cluster",
+			"`wirepaxos cluster new --from` begins an empty cluster",
 			f.Name, f.Storage)
 	}
 	if d.Before != 0 && len(f.Split()) > 1 {
