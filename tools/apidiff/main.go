@@ -106,9 +106,10 @@ func describe(c apidiff.Change) (name, change string) {
 
 // load type-checks a module, and returns its promised packages by import path.
 func load(dir string, promised []string) (map[string]*types.Package, error) {
+	// With NeedDeps the types come from the source, and nothing is compiled.
+	const mode = packages.NeedName | packages.NeedTypes | packages.NeedImports | packages.NeedDeps
 	all, err := packages.Load(&packages.Config{Dir: dir, Env: append(os.Environ(), "CGO_ENABLED=0"),
-		BuildFlags: []string{"-trimpath", "-buildvcs=false"}, // shares the cache of `make build`
-		Mode:       packages.NeedName | packages.NeedTypes | packages.NeedImports}, "./...")
+		Mode: mode}, "./...")
 	byPath := map[string]*types.Package{}
 	for _, p := range all {
 		if len(p.Errors) > 0 {
