@@ -31,7 +31,7 @@
 //
 // The process that called Up owns the lab and must call Down before it ends; cancelling Up's
 // context does the same. If it dies without Down, the lab is stale: Down, or the next Up of its
-// name, removes it.
+// name, removes it. The labs of a test that has called Need do not outlast its binary.
 //
 // Detach leaves the lab running without an owner. Its programs live as long as the links do, so
 // forwarding, dropping, duplicating and cutting need no process. Delaying needs one: the owner, or

@@ -46,6 +46,7 @@ type state struct {
 	MTU       int        `json:"mtu"`
 	Hosts     []Host     `json:"hosts"`
 	Processes []recorded `json:"processes"`
+	Test      string     `json:"test,omitempty"` // the test binary whose reaper removes the lab
 }
 
 // recorded is a process that Start started and that has not ended, as far as is known.

@@ -54,9 +54,13 @@ type tester interface {
 }
 
 // Need skips a test if AF_XDP cannot run here. If it can and a lab cannot be built, the test fails:
-// a skip would hide a broken lab.
+// a skip would hide a broken lab. The labs that the test binary and its children build afterwards
+// are removed when it ends, even by SIGKILL.
 func Need(t tester) {
 	need(t, Supported())
+	if err := startReaper(); err != nil {
+		t.Fatalf("start the process that removes the labs of an interrupted test: %v", err)
+	}
 }
 
 func need(t tester, lab error) {

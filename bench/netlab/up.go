@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"sync"
 	"time"
 )
@@ -28,6 +29,7 @@ func Up(ctx context.Context, spec Spec) (*Lab, error) {
 	s := &state{
 		Name: spec.Name, Phase: PhaseBuilding, Created: time.Now(), Owner: self(),
 		Direct: spec.direct(), Bridge: spec.Bridge, MTU: spec.MTU, Hosts: spec.hosts(),
+		Test: os.Getenv(testVariable),
 	}
 	if err := claim(s); err != nil {
 		return nil, err
