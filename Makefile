@@ -145,7 +145,7 @@ zerocopy: ## test zero-copy on virtio_net and igb in QEMU (fetches 240 MB of pac
 	@$(GO) run ./tools/vmlab $(VMFLAGS)
 
 .PHONY: instructions
-instructions: ## count instructions for a value on igb in QEMU, by transport; UPDATE=1 records them
+instructions: ## compare instructions for a value on igb in QEMU with their record; UPDATE=1 rewrites it
 	@$(GO) run ./tools/vmlab -count $(if $(filter 1,$(UPDATE)),-update) $(VMFLAGS)
 
 .PHONY: kernels

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 
 	"wirepaxos/tools/vmlab/internal/script"
 )
@@ -48,11 +49,15 @@ func countedLoads() (loads []script.Point) {
 	return loads
 }
 
-// countSteps returns a step for each point.
-func countSteps(profile bool) (steps []script.Step) {
+// countSteps returns a step for each point. Only wirepaxos can run in lockstep.
+func (o *options) countSteps() (steps []script.Step) {
 	for _, setup := range countedSetups {
+		if setup == script.Etcd && !o.processes {
+			continue
+		}
 		for _, p := range countedLoads() {
-			p.Setup, p.Profile = setup, profile
+			p.Setup, p.Profile = setup, o.profile
+			p.Lockstep = !o.processes
 			argument, _ := json.Marshal(p) // strings and numbers always marshal
 			step := script.Step{Name: p.Name(), Title: "instructions for a value",
 				Commands: [][]string{{"/bin/meter", string(argument)}}, TimeoutS: stepTimeS,
@@ -66,15 +71,16 @@ func countSteps(profile bool) (steps []script.Step) {
 	return steps
 }
 
-// count counts the instructions of steps, prints them, and compares them with the recorded ones.
+// count counts the instructions of steps, and prints them. It compares those in lockstep with the
+// recorded ones.
 func (o *options) count(ctx context.Context, steps []script.Step, out io.Writer) error {
 	r := o.newReport(steps, out)
 	failure := o.checkIn(ctx, countingLab, r)
-	if len(r.counts) == 0 {
-		return failure
+	r.counts.writeProfiles(out)
+	if o.processes && len(r.counts) > 0 {
+		r.counts.writeTables(out)
 	}
-	r.counts.write(out)
-	if failure != nil {
+	if o.processes || failure != nil {
 		return failure
 	}
 	text, err := os.ReadFile(recordFile)
@@ -85,8 +91,9 @@ func (o *options) count(ctx context.Context, steps []script.Step, out io.Writer)
 	if err != nil {
 		return fmt.Errorf("%s: %w", recordFile, err)
 	}
+	now := newRecord(runtime.Version()+" and Linux "+r.kernel, r.counts)
 	if o.update {
-		return os.WriteFile(recordFile, []byte(recorded.with(r.counts).String()), 0o644)
+		return os.WriteFile(recordFile, []byte(recorded.with(now).String()), 0o644)
 	}
-	return recorded.compare(r.counts, out)
+	return recorded.compare(now, out)
 }

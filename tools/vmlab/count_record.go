@@ -6,81 +6,101 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"wirepaxos/tools/vmlab/internal/script"
 )
 
 // recordFile has the counts of the last release, or of a later change that meant to alter them.
 const recordFile = "bench/instructions.txt"
 
-const recordHead = `# Instructions for a value on Linux's igb driver: see docs/performance.md.
-# "make instructions" fails if one of wirepaxos rises by over 10 %. UPDATE=1 records.
+const recordHead = `# Instructions for a value in lockstep, on Linux's igb driver: see bench/README.md.
+# "make instructions" fails if one rises by over 1 %. UPDATE=1 records.
 # SETUP-BYTESxIN_FLIGHT-KEY      all  leader
 `
 
-// maxRise is the share by which a count may exceed the recorded one.
-const maxRise = 0.10
+// toolsPrefix begins the line that names the compiler and the kernel.
+const toolsPrefix = "counted with "
 
-// record has the instructions of all hosts and of the leader, by the name of their point.
-type record map[string][2]float64
+// maxRise is the share by which a count may exceed the recorded one.
+const maxRise = 0.01
+
+// recordedParts name the two counts of a point.
+var recordedParts = [2]string{"all hosts", "the leader"}
+
+// record has the counts of a run in lockstep.
+type record struct {
+	tools  string // counts of different ones cannot be compared
+	points map[string][2]float64
+}
+
+func newRecord(tools string, c counts) record {
+	r := record{tools: tools, points: map[string][2]float64{}}
+	for name, n := range c {
+		r.points[name] = [2]float64{n.All.Total, n.Leader.Total}
+	}
+	return r
+}
 
 func parseRecord(text string) (record, error) {
-	r := record{}
+	r := newRecord("", nil)
 	for line := range strings.Lines(text) {
 		if strings.HasPrefix(line, "#") {
+			continue
+		}
+		if tools, ok := strings.CutPrefix(line, toolsPrefix); ok {
+			r.tools = strings.TrimSpace(tools)
 			continue
 		}
 		var name string
 		var all, leader float64
 		if _, err := fmt.Sscan(line, &name, &all, &leader); err != nil {
-			return nil, fmt.Errorf("%q: want a name and two counts: %w", line, err)
+			return r, fmt.Errorf("%q: want a name and two counts: %w", line, err)
 		}
-		r[name] = [2]float64{all, leader}
+		r.points[name] = [2]float64{all, leader}
 	}
 	return r, nil
 }
 
-// with returns the record in which c replaces the counts of its points.
-func (r record) with(c counts) record {
-	changed := maps.Clone(r)
-	for name, n := range c {
-		changed[name] = [2]float64{n.All.Sum(), n.Leader.Sum()}
+// with returns the newer record, with those of r's other points that can be compared with it.
+func (r record) with(newer record) record {
+	both := newRecord(newer.tools, nil)
+	if r.tools == newer.tools {
+		maps.Copy(both.points, r.points)
 	}
-	return changed
+	maps.Copy(both.points, newer.points)
+	return both
 }
 
 func (r record) String() string {
-	text := recordHead
-	for _, name := range slices.Sorted(maps.Keys(r)) {
-		text += fmt.Sprintf("%-28s %7.0f %7.0f\n", name, r[name][0], r[name][1])
+	text := recordHead + toolsPrefix + r.tools + "\n"
+	for _, name := range slices.Sorted(maps.Keys(r.points)) {
+		text += fmt.Sprintf("%-28s %7.0f %7.0f\n", name, r.points[name][0], r.points[name][1])
 	}
 	return text
 }
 
-// compare fails if a count of wirepaxos is not recorded, or has risen by more than maxRise. For
-// a lone value, a rise of the leader's part is only printed: over UDP, chance moves it by more.
-func (r record) compare(c counts, out io.Writer) error {
+// compare prints how each count has changed. It fails if one is not recorded, or has risen by more
+// than maxRise.
+func (r record) compare(now record, out io.Writer) error {
 	var risen []string
-	now := record{}.with(c)
-	for _, name := range slices.Sorted(maps.Keys(now)) {
-		if strings.HasPrefix(name, script.Etcd) {
-			continue
-		}
-		for i, part := range []string{"all hosts", "the leader"} {
-			if now[name][i] > r[name][i]*(1+maxRise) {
-				fmt.Fprintf(out, "%s takes %.0f instructions in %s, and %.0f are recorded\n", name,
-					now[name][i], part, r[name][i])
-				if i == 0 || !strings.Contains(name, "x1-") {
-					risen = append(risen, name)
-				}
+	for _, name := range slices.Sorted(maps.Keys(now.points)) {
+		fmt.Fprintf(out, "%-24s", name)
+		for i, part := range recordedParts {
+			rise := now.points[name][i]/r.points[name][i] - 1
+			fmt.Fprintf(out, "  %s %6.0f %+6.2f %%", part, now.points[name][i], 100*rise)
+			if rise > maxRise {
+				risen = append(risen, name)
 			}
 		}
+		fmt.Fprintln(out)
+	}
+	if r.tools != now.tools {
+		fmt.Fprintf(out, "skipped: %s was counted with %s, and this is %s: record it again with "+
+			"UPDATE=1, on the commit that last wrote it\n", recordFile, r.tools, now.tools)
+		return nil
 	}
 	if risen != nil {
 		return fmt.Errorf("%w: over %.0f %% more instructions than in %s: %s: -profile shows where",
 			errFailed, 100*maxRise, recordFile, strings.Join(slices.Compact(risen), ", "))
 	}
-	fmt.Fprintf(out, "no count of wirepaxos is over %.0f %% above that in %s\n", 100*maxRise,
-		recordFile)
+	fmt.Fprintf(out, "no count is over %.0f %% above that in %s\n", 100*maxRise, recordFile)
 	return nil
 }

@@ -16,14 +16,13 @@ import (
 )
 
 func countOf(all, leader float64) script.Count {
-	return script.Count{All: script.Split{Kernel: all / 4, Program: all * 3 / 4},
-		Leader: script.Split{Kernel: leader / 2, Program: leader / 2}}
+	return script.Count{All: script.Split{Total: all, Kernel: all / 4},
+		Leader: script.Split{Total: leader, Kernel: leader / 2}}
 }
 
 func TestRiseOfACountFails(t *testing.T) {
-	before := counts{"udp-64x64-key": countOf(1000, 400), "udp-64x1-key": countOf(1000, 400),
-		"etcd-64x64-key": countOf(1000, 400)}
-	recorded, err := parseRecord(record{}.with(before).String())
+	before := counts{"udp-64x64-key": countOf(1000, 400), "udp-64x1-key": countOf(1000, 400)}
+	recorded, err := parseRecord(newRecord("these tools", before).String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,18 +31,32 @@ func TestRiseOfACountFails(t *testing.T) {
 		all, leader float64
 		fails       bool
 	}{
-		{"udp-64x64-key", 1090, 430, false},
+		{"udp-64x64-key", 1009, 403, false},
 		{"udp-64x64-key", 500, 200, false},
-		{"udp-64x64-key", 1110, 400, true},
-		{"udp-64x64-key", 1000, 450, true},
+		{"udp-64x64-key", 1011, 400, true},
+		{"udp-64x64-key", 1000, 405, true},
 		{"udp-64x64-plain", 1, 1, true}, // it is not recorded
-		{"udp-64x1-key", 1110, 400, true},
-		{"udp-64x1-key", 1000, 800, false},
-		{"etcd-64x64-key", 2000, 800, false},
+		{"udp-64x1-key", 1000, 405, true},
 	} {
-		err := recorded.compare(counts{c.name: countOf(c.all, c.leader)}, io.Discard)
+		now := newRecord("these tools", counts{c.name: countOf(c.all, c.leader)})
+		err := recorded.compare(now, io.Discard)
 		if errors.Is(err, errFailed) != c.fails {
 			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestCountsOfOtherToolsAreNotMixed(t *testing.T) {
+	recorded := newRecord("old", counts{"a": countOf(1000, 400), "b": countOf(1000, 400)})
+	risen := counts{"a": countOf(2000, 800)}
+	var said strings.Builder
+	err := recorded.compare(newRecord("new", risen), &said)
+	if err != nil || !strings.Contains(said.String(), "\nskipped: ") {
+		t.Errorf("%v, and it says %q", err, said.String())
+	}
+	for tools, want := range map[string]int{"old": 2, "new": 1} {
+		if got := recorded.with(newRecord(tools, risen)).points; len(got) != want {
+			t.Errorf("with %s tools the record has %v", tools, got)
 		}
 	}
 }
@@ -53,14 +66,14 @@ func TestEveryPointIsRecorded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	steps := countSteps(false)
+	steps := new(options).countSteps()
 	for _, step := range steps {
-		if _, ok := recorded[step.Name]; !ok {
+		if _, ok := recorded.points[step.Name]; !ok {
 			t.Errorf("%s lacks %s: run `make instructions UPDATE=1`", recordFile, step.Name)
 		}
 	}
-	if len(recorded) != len(steps) {
-		t.Errorf("%s has %d points, want %d", recordFile, len(recorded), len(steps))
+	if len(recorded.points) != len(steps) {
+		t.Errorf("%s has %d points, want %d", recordFile, len(recorded.points), len(steps))
 	}
 }
 
@@ -98,7 +111,9 @@ func TestCountsAsText(t *testing.T) {
 	zeroCopy.Functions = map[string]float64{"kernel.igb_poll": 100, "kernel.xsk_poll": 50,
 		"a/b.(*T).f": 300, "a/b.g[go.shape.c/d.E]": 150}
 	var b strings.Builder
-	counts{"zerocopy-1000x64-key": zeroCopy, "udp-1000x64-key": countOf(1000, 250)}.write(&b)
+	c := counts{"zerocopy-1000x64-key": zeroCopy, "udp-1000x64-key": countOf(1000, 250)}
+	c.writeProfiles(&b)
+	c.writeTables(&b)
 	text := strings.Join(strings.Fields(b.String()), " ")
 	for _, want := range []string{"by package: 450 75.0 % a/b 150 25.0 % kernel ",
 		"1000 64 yes 600 25 % 1000 25 % 0.60 ", "1000 64 yes 200 50 % 250 50 % 0.80 "} {

@@ -22,11 +22,15 @@ const countLimits = `A count is no time. System calls, interrupts and cache miss
 favours UDP and TCP. The cipher weighs too much. This NIC has no UDP segmentation offload, which
 favours AF_XDP. See docs/performance.md.`
 
-// write prints the profiles, if there are any, and the tables.
-func (c counts) write(out io.Writer) {
+// writeProfiles prints the profiles, if there are any.
+func (c counts) writeProfiles(out io.Writer) {
 	for _, name := range slices.Sorted(maps.Keys(c)) {
 		writeProfile(out, name, c[name])
 	}
+}
+
+// writeTables compares the set-ups.
+func (c counts) writeTables(out io.Writer) {
 	fmt.Fprintln(out, "\nInstructions for a value, and the kernel's share of them.")
 	c.writeTable(out, "three replicas and the client", func(n script.Count) script.Split {
 		return n.All
@@ -50,8 +54,8 @@ func (c counts) writeTable(out io.Writer, title string, part func(script.Count) 
 		row := fmt.Sprintf("%d\t%d\t%s\t", p.Size, p.InFlight, key)
 		for _, p.Setup = range countedSetups {
 			if n, ok := c[p.Name()]; ok {
-				sums[p.Setup] = part(n).Sum()
-				row += fmt.Sprintf("%.0f %2.0f %%", part(n).Sum(), 100*part(n).Kernel/part(n).Sum())
+				sums[p.Setup] = part(n).Total
+				row += fmt.Sprintf("%.0f %2.0f %%", part(n).Total, 100*part(n).Kernel/part(n).Total)
 			}
 			row += "\t"
 		}
@@ -81,7 +85,7 @@ func writeProfile(out io.Writer, name string, n script.Count) {
 		fmt.Fprintf(out, "\n%s by %s:\n", name, []string{"package", "function"}[i])
 		byCount := func(a, b string) int { return cmp.Compare(parts[b], parts[a]) }
 		for _, part := range slices.SortedFunc(maps.Keys(parts), byCount) {
-			if share := parts[part] / n.All.Sum(); share >= minProfileShare {
+			if share := parts[part] / n.All.Total; share >= minProfileShare {
 				fmt.Fprintf(out, "%8.0f %5.1f %%  %s\n", parts[part], 100*share, part)
 			}
 		}

@@ -18,7 +18,8 @@
 // A third guest has VMware's vmxnet3. Each driver's NIC must be as it was after `nic restore`.
 //
 // With -count (`make instructions`) a guest with igb NICs and one CPU counts the instructions that
-// a cluster takes for a value, over each transport (count.go, and the command in meter).
+// a cluster takes for a value, over each transport (count.go, and the command in meter). The nodes
+// run in lockstep, unless -processes compares them with etcd/raft.
 //
 // With -kernel the guest has a stock kernel of Debian, a disk and no NIC (stock.go). It runs
 // doctor, the ports' conformance tests, the README's lines on a veth, the demo and a durable store.
@@ -61,9 +62,10 @@ type options struct {
 	shape   string
 	test    string
 
-	counts  bool
-	profile bool
-	update  bool
+	counts    bool
+	processes bool
+	profile   bool
+	update    bool
 }
 
 func main() {
@@ -87,6 +89,8 @@ func main() {
 		"separated by blanks: ./FOLDER or ./FOLDER:PATTERN")
 	flag.BoolVar(&o.counts, "count", false, "count the instructions for a value on igb in place of "+
 		"the tests; steps have names like zerocopy-1000x64-key")
+	flag.BoolVar(&o.processes, "processes", false, "with -count, run the nodes as processes and "+
+		"compare them with etcd/raft; these counts vary, and are not recorded")
 	flag.BoolVar(&o.profile, "profile", false, "with -count, list them by package and function")
 	flag.BoolVar(&o.update, "update", false, "with -count, write them to "+recordFile)
 	flag.BoolVar(&o.verbose, "v", false, "print all output of the guest")
@@ -226,13 +230,15 @@ func (o *options) chosen() ([]script.Step, error) {
 	switch {
 	case o.kernel == "" && (o.test != "" || cmp.Or(o.shape, "small") != "small"):
 		return nil, errors.New("-shape and -test need -kernel")
-	case !o.counts && (o.profile || o.update):
-		return nil, errors.New("-profile and -update need -count")
+	case !o.counts && (o.processes || o.profile || o.update):
+		return nil, errors.New("-processes, -profile and -update need -count")
+	case o.processes && o.update:
+		return nil, errors.New("the counts of -processes vary, and are not recorded: leave out -update")
 	case o.counts && (o.kernel != "" || o.accel == "kvm"):
 		return nil, errors.New("-count has its own kernel and an emulated machine: leave out " +
 			"-kernel and -accel")
 	case o.counts:
-		all = countSteps(o.profile)
+		all = o.countSteps()
 	case o.kernel == "":
 		all = allSteps()
 	case o.test == "":

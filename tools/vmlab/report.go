@@ -114,7 +114,7 @@ func (r *report) end(e script.Event) {
 			r.counts[e.Step] = n
 			r.passed = append(r.passed, e.Step)
 			// The guest's seconds are no time, so the line has none.
-			r.say("ok    %s: %.0f instructions and %.2f packets for a value", e.Step, n.All.Sum(),
+			r.say("ok    %s: %.0f instructions and %.2f packets for a value", e.Step, n.All.Total,
 				n.Packets)
 			return
 		}

@@ -1,6 +1,10 @@
 // Command meter runs in vmlab's counting guest, where a nanosecond is an instruction. It starts
 // three replicas and a client, each on a NIC of its own, and writes their instructions for a value.
 //
+// In lockstep the nodes share one thread and a virtual clock, so that the batches are fixed and the
+// count repeats (lockstep.go).
+//
+// Otherwise they are processes, like those of etcd/raft with which they are compared.
 // The processes take turns on one CPU (turns.go). The total is the time of a window, divided by the
 // values that the leader delivered in it (window.go). It is valid only if the CPU was never idle.
 // Two later windows are sampled, and give the shares of the leader and of the kernel (shares.go).
@@ -56,17 +60,34 @@ func run(args []string) error {
 	if err != nil {
 		return err
 	}
+	count := countProcesses
+	if p.Lockstep {
+		count = countInLockstep
+	}
+	result, err := count(p, hosts)
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(result)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(script.CountFile, text, 0o644)
+}
+
+// countProcesses repeats measure until the links have not taken their paths for far ones.
+func countProcesses(p script.Point, hosts hosts) (script.Count, error) {
 	for try := 1; ; try++ {
-		err := measure(p, hosts)
+		result, err := measure(p, hosts)
 		if !errors.Is(err, errFar) || try == maxStarts {
-			return err
+			return result, err
 		}
 		fmt.Printf("%v: the cluster starts again\n", err)
 	}
 }
 
-// measure starts a cluster, writes its count, and ends it.
-func measure(p script.Point, hosts hosts) error {
+// measure starts a cluster of processes, counts its instructions, and ends it.
+func measure(p script.Point, hosts hosts) (result script.Count, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer hosts.wait()
 	defer cancel()
@@ -76,34 +97,27 @@ func measure(p script.Point, hosts hosts) error {
 	}
 	leader, err := s.start(ctx)
 	if err != nil {
-		return err
+		return result, err
 	}
 	turns, err := takeTurns(hosts, leader) // no sooner: a start would hold up the first round trips
 	if err != nil {
-		return err
+		return result, err
 	}
 	time.Sleep(warmUp)
 	m := &meter{system: s, hosts: hosts, leader: leader, turns: turns, window: windowOf(p)}
 	usual, err := usualCost(m.count)
 	if err != nil {
-		return err
+		return result, err
 	}
-	result, err := m.divide(usual.instructions, p.Profile)
-	if err != nil {
-		return err
-	}
+	result, err = m.divide(usual.instructions, p.Profile)
 	result.Packets = usual.packets
-	text, err := json.Marshal(result)
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(script.CountFile, text, 0o644)
+	return result, err
 }
 
 // coalescing returns the microseconds for which the NICs delay an interrupt. A lone value would
-// spend them in idle polls.
+// spend them in idle polls, and in lockstep a packet must have arrived when its sender's turn ends.
 func coalescing(p script.Point) uint32 {
-	if p.InFlight == 1 {
+	if p.InFlight == 1 || p.Lockstep {
 		return 0
 	}
 	return 20

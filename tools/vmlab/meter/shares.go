@@ -32,14 +32,13 @@ func (m *meter) divide(total float64, profile bool) (c script.Count, err error) 
 	for _, e := range samples {
 		if e.kind == inKernel {
 			c.All.Kernel += each
-			continue
-		}
-		c.All.Program += each
-		if e.pid == pid {
-			c.Leader.Program += each
+		} else if e.pid == pid {
+			c.Leader.Total += each
 		}
 	}
+	c.All.Total = total
 	c.Leader.Kernel = c.All.Kernel * kernelShare(traced, pid, m.leader.nic)
+	c.Leader.Total += c.Leader.Kernel
 	if profile {
 		c.Functions, err = byFunction(samples, each, m.leader.process.Path)
 	}

@@ -34,13 +34,7 @@ func takeTurns(all hosts, leader *host) (t turns, err error) {
 	for _, id := range threadsOf("self") {
 		err = errors.Join(err, setPriority(id, meterPriority))
 	}
-	concerned := regexp.MustCompile(`^(wirepaxos|rcu_|kworker/|ksoftirqd/)`)
-	for _, id := range threadsOf("[0-9]*") {
-		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", id)) // it may have ended
-		if concerned.Match(name) {
-			err = errors.Join(err, setPriority(id, hostPriority))
-		}
-	}
+	err = errors.Join(err, raiseThreads(`^(wirepaxos|rcu_|kworker/|ksoftirqd/)`))
 	followers := slices.DeleteFunc(slices.Clone(all[:replicas]),
 		func(h *host) bool { return h == leader })
 	for _, h := range append(hosts{all[replicas], leader}, followers...) {
@@ -81,4 +75,19 @@ func setPriority(thread int, priority uint32) error {
 		return fmt.Errorf("SCHED_FIFO for thread %d: %w", thread, err)
 	}
 	return nil
+}
+
+// finishInterruptsFirst lets the work that the kernel defers from an interrupt preempt the meter.
+func finishInterruptsFirst() error { return raiseThreads(`^ksoftirqd/`) }
+
+// raiseThreads gives the hosts' priority to the threads whose names match a pattern.
+func raiseThreads(pattern string) (err error) {
+	concerned := regexp.MustCompile(pattern)
+	for _, id := range threadsOf("[0-9]*") {
+		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", id)) // it may have ended
+		if concerned.Match(name) {
+			err = errors.Join(err, setPriority(id, hostPriority))
+		}
+	}
+	return err
 }

@@ -4,13 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
 
-	"wirepaxos/dataplane/afxdp"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
 	"wirepaxos/tools/vmlab/internal/script"
@@ -23,11 +20,12 @@ const farRTT = time.Millisecond
 // The link then takes its path for a far one, or the client passes over the followers.
 var errFar = errors.New("it has measured a long round trip")
 
-const (
-	wirepaxosProgram = "/bin/wirepaxos"
-	clusterFile      = "/tmp/cluster.toml"
-	keyFile          = "/tmp/cluster.key"
-)
+// patientTiming has long timeouts, because all processes share one CPU.
+const patientTiming = `
+[timing]
+heartbeat = "200ms"
+leader_timeout = "3s"
+`
 
 // wirepaxos runs the commands "replica" and "client", and asks them through their control sockets.
 type wirepaxos struct {
@@ -37,12 +35,7 @@ type wirepaxos struct {
 }
 
 func (w *wirepaxos) start(ctx context.Context) (leader *host, err error) {
-	if _, err := os.Stat(keyFile); err != nil {
-		if err := exec.Command(wirepaxosProgram, "key", "new", keyFile).Run(); err != nil {
-			return nil, fmt.Errorf("key new: %w", err)
-		}
-	}
-	if err := os.WriteFile(clusterFile, []byte(w.cluster()), 0o644); err != nil {
+	if err := writeCluster(w.point, w.hosts, patientTiming); err != nil {
 		return nil, err
 	}
 	// Each process starts on an idle CPU, so that the links measure a short round trip.
@@ -66,37 +59,6 @@ func (w *wirepaxos) start(ctx context.Context) (leader *host, err error) {
 	return w.leader, w.hosts[replicas].awaitLoad()
 }
 
-// cluster returns the cluster file. Its timeouts are long because all processes share one CPU.
-func (w *wirepaxos) cluster() string {
-	transport := "afxdp"
-	if w.point.Setup == script.UDP {
-		transport = "udp"
-	}
-	text := fmt.Sprintf(`cluster = "0x766d6c61622d6963"
-transport = %q
-storage = "memory"
-max_value = 8192
-encrypt = %v
-
-[timing]
-heartbeat = "200ms"
-leader_timeout = "3s"
-`, transport, w.point.Key)
-	for i, h := range w.hosts {
-		roles := `"acceptor", "proposer", "learner"`
-		if i == replicas {
-			roles = `"client"`
-		}
-		text += fmt.Sprintf("\n[[node]]\nid = %d\nroles = [%s]\n", i+1, roles)
-		if w.point.Setup == script.UDP {
-			text += fmt.Sprintf("ip = \"%v\"\n", h.ip)
-		} else {
-			text += fmt.Sprintf("interface = %q\nmac = \"%v\"\n", h.nic, h.mac)
-		}
-	}
-	return text
-}
-
 // launch starts a role on a host.
 func (w *wirepaxos) launch(ctx context.Context, h *host, role string) error {
 	line := fmt.Sprintf("%s --config %s --control %s --experiment --quiet --nice 0",
@@ -106,21 +68,10 @@ func (w *wirepaxos) launch(ctx context.Context, h *host, role string) error {
 	} else {
 		line += " --insecure"
 	}
-	if mode := w.mode(); mode != "" {
+	if mode := modeOf(w.point); mode != "" {
 		line += " --mode " + mode
 	}
 	return h.inside(h.command(ctx, wirepaxosProgram, strings.Fields(line)...).Start)
-}
-
-// mode returns the mode that the ports must have.
-func (w *wirepaxos) mode() string {
-	switch w.point.Setup {
-	case script.UDP:
-		return ""
-	case script.Copy:
-		return afxdp.ModeCopy
-	}
-	return afxdp.ModeZeroCopy
 }
 
 func socketOf(h *host) string { return "/tmp/" + h.nic + ".sock" }
@@ -211,8 +162,8 @@ func (w *wirepaxos) checkSetup(s *control.Status, isLeader bool) error {
 		}
 	}
 	switch {
-	case port.Mode != w.mode():
-		return fmt.Errorf("its mode is %q, not %q", port.Mode, w.mode())
+	case port.Mode != modeOf(w.point):
+		return fmt.Errorf("its mode is %q, not %q", port.Mode, modeOf(w.point))
 	case s.Encrypted != w.point.Key:
 		return fmt.Errorf("its encryption is %v, not %v", s.Encrypted, w.point.Key)
 	case isLeader && !s.Proposers[0].Leads:

@@ -17,6 +17,8 @@ type Point struct {
 	Size     int    `json:"size"`
 	InFlight int    `json:"in_flight"`
 	Profile  bool   `json:"profile"` // also count by function
+	// Lockstep runs all nodes on one thread, in fixed batches. Otherwise each is a process.
+	Lockstep bool `json:"lockstep"`
 }
 
 // Name returns the name of the point's step, such as "udp-1000x64-key".
@@ -33,8 +35,9 @@ const CountFile = "/tmp/count.json"
 
 // Count has the instructions for one value.
 type Count struct {
-	All    Split `json:"all"`    // of three replicas and the client
-	Leader Split `json:"leader"` // with the interrupts of its NIC
+	All Split `json:"all"` // of three replicas and the client
+	// Leader includes the interrupts of its NIC. In lockstep it includes those that it causes.
+	Leader Split `json:"leader"`
 
 	Packets float64 `json:"packets"` // that all hosts send for one value
 	// Functions are the instructions of all hosts by function. Those of the kernel begin with
@@ -42,11 +45,8 @@ type Count struct {
 	Functions map[string]float64 `json:"functions,omitempty"`
 }
 
-// Split divides instructions by the CPU's privilege level.
+// Split has a number of instructions, and the kernel's part of them.
 type Split struct {
-	Kernel  float64 `json:"kernel"`
-	Program float64 `json:"program"`
+	Total  float64 `json:"total"`
+	Kernel float64 `json:"kernel"` // not counted in lockstep
 }
-
-// Sum returns the instructions of kernel and program together.
-func (s Split) Sum() float64 { return s.Kernel + s.Program }
