@@ -16,9 +16,10 @@ import (
 // life is the scripted life of three replicas as deployed, in which the sweep fails operations.
 type life struct {
 	*world
-	stage    string
-	faultEnd int64 // when the last injected fault is over; 0: there was none
-	isShort  bool  // the stop follows the stage of the fault
+	checkpoints int // of the stage "writes"
+	stage       string
+	faultEnd    int64 // when the last injected fault is over; 0: there was none
+	isShort     bool  // the stop follows the stage of the fault
 
 	// onOperation sees each file operation before the disk does it.
 	onOperation func(m *machine, verb verbs, path string)
@@ -45,8 +46,9 @@ var lifeProfile = Profile{Name: "life", durable: true, replicas: true, deployed:
 	}}
 
 // newLife returns a life that has not begun. trace may be nil.
-func newLife(trace io.Writer) *life {
-	l := &life{world: newWorld(&Config{Seed: 1, Profile: &lifeProfile, Trace: trace})}
+func newLife(checkpoints int, trace io.Writer) *life {
+	l := &life{world: newWorld(&Config{Seed: 1, Profile: &lifeProfile, Trace: trace}),
+		checkpoints: checkpoints}
 	l.faults.ended = true // nothing happens by chance
 	l.net.SetAllFaults(l.faults.calm)
 	for _, m := range l.machines {
@@ -112,14 +114,18 @@ func (l *life) until(goal string, machines []*machine, done func(*machine) bool)
 // found waits until each replica of the new cluster has its first checkpoint.
 func (l *life) found() { l.until("every replica has one log", l.machines, (*machine).hasOneLog) }
 
-// checkpointsWritten are enough to fall on different places of a segment, and to reuse segments.
-const checkpointsWritten = 14
+const (
+	// checkpointsWritten fall on different places of a segment, and are enough to reuse segments.
+	checkpointsWritten = 14
+	// fewCheckpoints are enough for the logs to reach the size that they have after those.
+	fewCheckpoints = 5
+)
 
 // write lets the clients write until the log's growth has made every replica write its checkpoints,
 // and has made one create a segment.
 func (l *life) write() {
 	before := l.segments()
-	for range checkpointsWritten {
+	for range l.checkpoints {
 		l.until("every replica has a new checkpoint", l.machines,
 			hasCheckpointPast(l.suite.Answered()))
 	}

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -65,15 +66,30 @@ type record struct {
 	counters   [3]counter
 }
 
-var faultless = sync.OnceValue(func() *record {
-	r := &record{life: newLife(nil), counters: [3]counter{{}, {}, {}}}
+// Each point lives the stages before its fault again, and most of that work is the stage "writes".
+// So the points of the later stages are those of a life that writes less.
+var (
+	wholeLife = sync.OnceValue(func() *record { return newRecord(checkpointsWritten) })
+	briefLife = sync.OnceValue(func() *record { return newRecord(fewCheckpoints) })
+)
+
+// faultless returns the life in which the operations of a stage are swept.
+func faultless(stage string) *record {
+	if *sweepFull || stage == firstStart || stage == writing {
+		return wholeLife()
+	}
+	return briefLife()
+}
+
+func newRecord(checkpoints int) *record {
+	r := &record{life: newLife(checkpoints, nil), counters: [3]counter{{}, {}, {}}}
 	r.onOperation = func(m *machine, verb verbs, path string) {
 		o := r.counters[m.index].next(r.stage, verb, path)
 		r.operations[m.index] = append(r.operations[m.index], o)
 	}
 	r.live()
 	return r
-})
+}
 
 // count returns how many operations of a kind a machine does.
 func (r *record) count(machine int, kind fileOperation) int {
@@ -99,7 +115,7 @@ func (p point) String() string {
 		length = "file"
 	}
 	if p.machine != allMachines {
-		where = faultless().machines[p.machine].name
+		where = faultless(p.stage).machines[p.machine].name
 	}
 	kind := map[error]string{errFull: "ENOSPC", errIO: "EIO", errBlocks: "blocks"}[p.err]
 	return fmt.Sprintf("%v,%s,%s,%s", p.fileOperation, kind, length, where)
@@ -127,12 +143,24 @@ func errorsOf(o fileOperation) []diskError {
 	return []diskError{all, {verbs: changingOps, err: errFull}}
 }
 
-// points returns the points of the sweep. Without -sweep.full there are fewer: the nodes that share
+// allPoints returns the points of the sweep.
+func allPoints(t *testing.T) (points []point) {
+	for _, r := range []*record{wholeLife(), briefLife()} {
+		if err := r.err(); err != nil {
+			t.Fatalf("without a fault: %v", err)
+		}
+		points = append(points, r.points()...)
+	}
+	return points
+}
+
+// points returns the points of this life. Without -sweep.full there are fewer: the nodes that share
 // an operation take turns in failing it alone, and long runs of writes are collapsed.
 func (r *record) points() (points []point) {
 	seen, turn := map[fileOperation]bool{}, 0
 	for _, o := range slices.Concat(r.operations[:]...) {
-		if seen[o] || !*sweepFull && r.isRepetition(o) {
+		isCollapsed := !*sweepFull && r.isRepetition(o)
+		if seen[o] || isCollapsed || faultless(o.stage) != r {
 			continue
 		}
 		seen[o] = true
@@ -165,7 +193,7 @@ func (r *record) isRepetition(o fileOperation) bool {
 
 // run lives a life with the fault of a point.
 func (p point) run(trace io.Writer) error {
-	l := newLife(trace)
+	l := newLife(faultless(p.stage).checkpoints, trace)
 	l.isShort = !*sweepFull
 	defer runtime.KeepAlive(l.memory)
 	counters := [3]counter{{}, {}, {}}
@@ -188,7 +216,7 @@ func (p point) run(trace io.Writer) error {
 		}
 		hit(m)
 		for i, o := range l.machines { // each fails in its own such operation, or else from now on
-			lacksIt := faultless().count(i, p.fileOperation) < p.n
+			lacksIt := faultless(p.stage).count(i, p.fileOperation) < p.n
 			if p.machine == allMachines && !isHit[i] && lacksIt {
 				hit(o)
 			}
@@ -224,12 +252,8 @@ func TestLongErrorSweep(t *testing.T) {
 }
 
 func errorSweep(t *testing.T) {
-	r := faultless()
-	if err := r.err(); err != nil {
-		t.Fatalf("without a fault: %v", err)
-	}
-	points := r.points()
-	t.Logf("%d operations, %d points", len(slices.Concat(r.operations[:]...)), len(points))
+	points := allPoints(t)
+	t.Logf("%d points", len(points))
 	for i, p := range points {
 		if i%sampleEvery != 0 && !slices.Contains(alwaysSampled, p.String()) && !tier.IsLong(t) {
 			continue
@@ -250,10 +274,7 @@ func errorSweep(t *testing.T) {
 
 // The life has each stage that the sweep is meant to cover.
 func TestLifeHasEachStage(t *testing.T) {
-	r := faultless()
-	if err := r.err(); err != nil {
-		t.Fatal(err)
-	}
+	points := allPoints(t)
 	for _, want := range []struct {
 		fileOperation
 		machines int // that do it
@@ -272,7 +293,7 @@ func TestLifeHasEachStage(t *testing.T) {
 		{fileOperation{restart, opLoad, "log", 3}, 3},
 		{fileOperation{restart, opCreate, "log", 1}, 1},
 	} {
-		got := 0
+		r, got := faultless(want.stage), 0
 		for i := range r.machines {
 			if r.count(i, want.fileOperation) >= want.n {
 				got++
@@ -283,11 +304,28 @@ func TestLifeHasEachStage(t *testing.T) {
 		}
 	}
 	for _, name := range alwaysSampled {
-		if !slices.ContainsFunc(r.points(), func(p point) bool { return p.String() == name }) {
+		if !slices.ContainsFunc(points, func(p point) bool { return p.String() == name }) {
 			t.Errorf("the sweep has no point %s", name)
 		}
 	}
+	r := faultless(restart)
 	if r.features[statesTaken] == 0 || r.features[fromCheckpointAndLog] != 3 {
 		t.Errorf("want a snapshot, and three %s: %v", fromCheckpointAndLog, r.features)
+	}
+}
+
+// Writing less takes no kind of operation out of the sweep.
+func TestBriefLifeLacksNoOperation(t *testing.T) {
+	missing := map[fileOperation]bool{}
+	for _, o := range slices.Concat(wholeLife().operations[:]...) {
+		o.n = 0
+		missing[o] = true
+	}
+	for _, p := range allPoints(t) {
+		p.n = 0
+		delete(missing, p.fileOperation)
+	}
+	if len(missing) > 0 {
+		t.Errorf("the sweep has no point of the kinds %v", slices.Collect(maps.Keys(missing)))
 	}
 }
