@@ -24,6 +24,9 @@ import (
 // Skipped begins the message of a test that is skipped for its tier. The tag follows.
 const Skipped = "runs with -run or with -tags "
 
+// SkippedInRace is the message of a test that OneGoroutine skips.
+const SkippedInRace = "has one goroutine, and runs only without -race"
+
 // zerosVariable tells the processes of a long test to write their logs as the product does.
 const zerosVariable = "TEST_WRITE_ZEROS"
 
@@ -107,3 +110,12 @@ func ManyReplicas() {
 
 // DetectsRaces reports whether the test is built with the race detector.
 func DetectsRaces() bool { return isBuiltWith("-race", "true") }
+
+// OneGoroutine skips a test under the race detector. It is for tests and fixtures that step
+// everything on the test's own goroutine, where the detector finds nothing at ten times the cost.
+func OneGoroutine(t testing.TB) {
+	t.Helper()
+	if DetectsRaces() {
+		t.Skip(SkippedInRace)
+	}
+}

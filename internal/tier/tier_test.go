@@ -27,3 +27,15 @@ func TestTiers(t *testing.T) {
 		}
 	}
 }
+
+// The part race of CI runs this test too.
+func TestOneGoroutine(t *testing.T) {
+	ran := false
+	t.Run("marked", func(t *testing.T) {
+		OneGoroutine(t)
+		ran = true
+	})
+	if ran == DetectsRaces() {
+		t.Errorf("the marked test ran: %v, with the race detector: %v", ran, DetectsRaces())
+	}
+}

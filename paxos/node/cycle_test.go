@@ -44,6 +44,7 @@ type packed struct {
 
 func newPacked(t testing.TB, batch cluster.Batch, multicast string, outstanding int) *packed {
 	t.Helper()
+	tier.OneGoroutine(t)
 	f := cluster.New()
 	f.Transport = cluster.TransportMem
 	f.Batch = batch

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
@@ -73,6 +74,7 @@ func (p *lonePath) Fill(_ paxos.Time, c *client.Client) {
 
 // newLonePath returns a cluster in which a follower answers the client.
 func newLonePath(t *testing.T, change func(*Config)) *lonePath {
+	tier.OneGoroutine(t)
 	f := cluster.New()
 	f.Transport = cluster.TransportMem
 	f.Window = 1 << 10

@@ -10,6 +10,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/udp"
 	"wirepaxos/internal/alloctest"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
@@ -33,6 +34,7 @@ type mesh struct {
 const jumboPayload, ethernetPayload = 8972, 1472
 
 func newMesh(t testing.TB, mtu, size int, change func(*Config)) *mesh {
+	tier.OneGoroutine(t)
 	r := &mesh{t: t, now: benchStart, size: size}
 	for len(r.pattern) < size+256 {
 		r.pattern = binary.LittleEndian.AppendUint32(r.pattern, uint32(len(r.pattern))*0x9e3779b1)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
@@ -36,6 +37,7 @@ type roamingHost struct {
 }
 
 func newInternet(t *testing.T, seed uint64, keyed bool, link cluster.Link) *internet {
+	tier.OneGoroutine(t)
 	f := cluster.New()
 	f.Cluster = seed
 	f.Link = link

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
@@ -35,6 +36,7 @@ func (b *bulky) Fill(_ paxos.Time, c *client.Client) {
 }
 
 func newTrio(t *testing.T) *trio {
+	tier.OneGoroutine(t)
 	f := cluster.New()
 	f.Transport = cluster.TransportMem
 	f.Window = 1 << 10

@@ -120,7 +120,7 @@ func (r *results) read(c run, events []byte) (anyFailed bool) {
 			continue
 		case e.Action == "pass":
 			r.count(&r.passed)
-		case e.Action == "skip" && bytes.Contains(own[k], []byte(tier.Skipped)):
+		case e.Action == "skip" && runsElsewhere(own[k]):
 			r.count(&r.otherTier)
 		case e.Action == "skip":
 			reason := strings.Fields(noise.ReplaceAllString(string(own[k]), ""))
@@ -141,6 +141,12 @@ func (r *results) read(c run, events []byte) (anyFailed bool) {
 		r.fail(e.name(), message, all, c.repeat(e.Package, e.Test, message+all, r.flags))
 	}
 	return len(failed) > 0
+}
+
+// runsElsewhere reports whether the output of a skipped test says that another target runs it.
+func runsElsewhere(output []byte) bool {
+	return bytes.Contains(output, []byte(tier.Skipped)) ||
+		bytes.Contains(output, []byte(tier.SkippedInRace))
 }
 
 func (e event) name() string {

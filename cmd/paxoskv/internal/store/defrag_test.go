@@ -6,11 +6,14 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // Nine of ten keys or elements are deleted. Afterwards the heap's spans hold little more than the
 // survivors, and no step has allocated much.
 func TestSurvivorsMoveTogether(t *testing.T) {
+	tier.OneGoroutine(t)
 	short, long := strings.Repeat("v", 500), strings.Repeat("v", 1100)
 	for _, lines := range [][2]string{
 		{"SET k%d " + short, "DEL k%d"},
@@ -54,6 +57,7 @@ func TestSurvivorsMoveTogether(t *testing.T) {
 // A replica that defragments between its commands answers, counts and saves as any other does, and
 // its frozen states stay as they were.
 func TestDefragmentingDoesNotShow(t *testing.T) {
+	tier.OneGoroutine(t)
 	for seed := range uint64(3) {
 		plain, c, r := newClient(t), newClient(t), rand.New(rand.NewPCG(seed, 1))
 		both := func(args [][]byte) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/internal/feature"
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/replica"
 )
 
@@ -50,6 +51,7 @@ func (c *client) doOrUndo(line string) {
 // A transaction has the same outcome whether or not ended keys wait for their removal. The key k
 // has a TTL at first. The step "end" lets a second pass, and "remove" removes all ended keys.
 func TestWatchBesideEndedKeys(t *testing.T) {
+	tier.OneGoroutine(t)
 	for steps, want := range map[string]bool{
 		"watch":                                false,
 		"watch;end":                            true,

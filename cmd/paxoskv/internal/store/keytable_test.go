@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // checkTable compares a table with the slots that it should have.
@@ -45,6 +47,7 @@ func checkShape(t *testing.T, s *segment, bits int) {
 // A table grows and shrinks, and its frozen copies stay. Clients can choose keys whose hashes are
 // alike in many bits or in all.
 func TestKeyTable(t *testing.T) {
+	tier.OneGoroutine(t)
 	for _, differ := range []uint64{1<<hashBits - 1, 1<<12 - 1, 3, 0} {
 		r := rand.New(rand.NewPCG(differ, 1))
 		var table, frozen keyTable

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/replica"
 )
 
@@ -18,6 +19,7 @@ import (
 // version applies again what the old one did. All give the same replies, and end with the same
 // state.
 func TestTwoLevels(t *testing.T) {
+	tier.OneGoroutine(t)
 	old, later := commands, maps.Clone(commands)
 	later["twice"] = commandRow{name: "twice", arity: 2, flags: Writes, run: func(c *call) error {
 		c.args = append(c.args[:2:2], []byte("twice"))

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/replica"
 )
 
@@ -183,6 +184,7 @@ func TestSameGlobals(t *testing.T) {
 
 // A reply can name one table many times. Each time the script pays for the pairs that were removed.
 func TestRepliesPayForEmptiedTables(t *testing.T) {
+	tier.OneGoroutine(t)
 	const script = `local t, all = {}, {}
 		for i = 1, 1e4 do t[-i] = 1 end
 		for k in pairs(t) do t[k] = nil end

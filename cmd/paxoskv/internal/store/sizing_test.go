@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"wirepaxos/internal/tier"
 )
 
 // fullStore returns a store with the maxmemory of the smallest machine, and nearly that much data.
@@ -27,6 +29,7 @@ func fullStore(t *testing.T, level uint32) *client {
 // In a full store, whatever would take more than the machine has left is refused, and changes
 // nothing. The data can still be read in parts, and deleted.
 func TestCommandsFitTheMachine(t *testing.T) {
+	tier.OneGoroutine(t)
 	c := fullStore(t, Level)
 	budget, size := MemoryBudget(minSized, c.Bytes()), c.Bytes()
 	const pending = "XPENDING stream g"
@@ -104,6 +107,7 @@ func TestExemptGrowthEnds(t *testing.T) {
 
 // A blocked command that is refused has taken nothing, so nothing is put back for it.
 func TestRefusedWaiterTakesNothing(t *testing.T) {
+	tier.OneGoroutine(t)
 	c := fullStore(t, Level)
 	c.request(*Park(1, words("BLMPOP 0 1 queue LEFT COUNT 99")))
 	c.do("RENAME list queue")
@@ -151,6 +155,7 @@ func (w *heapWatch) Read(b []byte) (int, error) {
 
 // Saving, exporting and loading a store takes little memory, even if one key has all the data.
 func TestLargeValuesAreStreamed(t *testing.T) {
+	tier.OneGoroutine(t)
 	const size = 16 << 20
 	for _, form := range []string{"RPUSH a %d%s", "XADD a %d-1 f %s", "HSET a %d %s"} {
 		c, restored := newClient(t), newClient(t)
@@ -191,6 +196,7 @@ func TestLargeValuesAreStreamed(t *testing.T) {
 
 // A record ends where its length says, and not where a part of it does.
 func TestLongRecordsLoadWhole(t *testing.T) {
+	tier.OneGoroutine(t)
 	for first := range 8 { // one of them ends a topic at the end of the first part
 		c, restored := newClient(t), newClient(t)
 		u := SubscriberUpdate{Node: 1, Next: 1}
@@ -210,6 +216,7 @@ func TestLongRecordsLoadWhole(t *testing.T) {
 // These commands do little work beside the size of their values, and give the same replies at
 // level 9, which charges more.
 func TestChargesFollowTheWork(t *testing.T) {
+	tier.OneGoroutine(t)
 	stores := map[uint32]*client{9: atLevel(t, 9), 10: atLevel(t, 10)}
 	others := ""
 	for i := range 200 {

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"wirepaxos/internal/seedtest"
+	"wirepaxos/internal/tier"
 )
 
 // cut removes just its range from a tree of any shape, keeps the indexes right, and leaves a copy
 // alone. The shapes of trees differ between replicas.
 func TestCut(t *testing.T) {
+	tier.OneGoroutine(t)
 	random := seedtest.Rand(t)
 	for range 60 {
 		tree := newOrdered(func(a, b int) bool { return a < b })
@@ -40,6 +42,7 @@ func TestCut(t *testing.T) {
 
 // Removing a range gives the same replies, elements and size as removing its elements one by one.
 func TestRangesOfLongCollections(t *testing.T) {
+	tier.OneGoroutine(t)
 	const n = 3000
 	for whole, parts := range map[string]map[string]int{
 		"LTRIM l 100 -201":            {"LPOP l": 100, "RPOP l": 200},
