@@ -50,7 +50,7 @@ func main() {
 	flag.StringVar(&o.seed, "seed", "", "any text, such as a commit")
 	flag.BoolVar(&o.buildOnly, "build", false, "only check that the mutants build")
 	flag.IntVar(&o.workers, "workers", 2, "mutants to run at once")
-	flag.DurationVar(&o.timeout, "timeout", 5*time.Minute,
+	flag.DurationVar(&o.timeout, "timeout", 15*time.Minute,
 		"longest time for a mutant and a profile; a mutant that takes longer has survived")
 	flag.Parse()
 	if flag.NArg() > 0 || o.workers < 1 {
