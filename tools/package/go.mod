@@ -9,7 +9,7 @@ require (
 	go.yaml.in/yaml/v3 v3.0.5
 	golang.org/x/net v0.60.0
 	golang.org/x/sys v0.49.0
-	wirepaxos v0.0.0-00010101000000-000000000000
+	wirepaxos v0.0.0
 )
 
 require (
