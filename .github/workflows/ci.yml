@@ -10,9 +10,9 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [quick, system, race, sim, long, guests, mutants]
+        part: [quick, system, race, igb, mutants]
     uses: ./.github/workflows/run.yml
     with:
       name: ${{ matrix.part }}
       command: .ci/run ${{ matrix.part }}
-      minutes: 60
+      minutes: 30

@@ -1,7 +1,7 @@
 // Command testrun runs the checks and tests of a target of the Makefile:
 //
 //	testrun check|lint|test|test-system|test-long [flags of go test]
-//	testrun race|sim|long|guests [flags of go test]   (the parts of test-long)
+//	testrun race|igb|counts|sim|long|guests [flags of go test]   (the parts of test-long)
 //
 // gotestsum runs the tests, prints them and keeps their logs. testrun adds the nested modules, the
 // checks that are no tests, and one summary. That says what was skipped and why, how to repeat each
@@ -33,12 +33,16 @@ var modules = []string{".", "bench/peers", "tools/apidiff", "tools/kvclients", "
 // racePackages are where goroutines or loops share memory. Those that last longest begin first.
 var racePackages = []string{
 	"./paxos/node", "./cmd/paxoskv/internal/server", "./paxos/replica", "./paxos/wal",
-	"./dataplane/afxdp", "./cmd/paxoskv/internal/store", "./cmd/paxoskv/internal/kvcheck",
+	"./dataplane/afxdp", "./cmd/paxoskv/internal/store",
 	"./dataplane", "./dataplane/mem", "./dataplane/udp", "./paxos/client",
 	"./paxos/delivery", "./paxos/delivery/relay", "./paxos/control", "./paxos/host",
 	"./paxos/child", "./paxos/watch", "./paxos/node/internal/wiring", "./paxos/replica/replicatest",
 	"./cmd/paxoskv/internal/sentinel", "./internal/logs", "./internal/wait", "./internal/connlimit",
+	"./internal/tier",
 }
+
+// slowRacePackage sends a store every kind of command. Under the race detector that is a long test.
+const slowRacePackage = "./cmd/paxoskv/internal/kvcheck"
 
 // longest are the packages whose long tests take minutes. They begin first.
 var longest = []string{"./cmd/wirepaxos", "./cmd/paxoskv"}
@@ -51,9 +55,10 @@ const simulator = "./paxos/sim"
 var waiting = []string{"./cmd/wirepaxos", "./paxos/node", "./dataplane/afxdp", "./cmd/paxoskv",
 	"./bench/netlab", "./paxos/replica", "./cmd/paxoskv/internal/server", "./paxos/sim"}
 
-// notRaced matches the tests to skip under the race detector. Some are meaningless there, because
-// it allocates and does not instrument C. The rest are slow tests of the store and of the WAL,
-// which have one goroutine or share only atomic values.
+// notRaced matches the tests to skip under the race detector, besides those that call
+// tier.OneGoroutine. Some are meaningless there, because it allocates and does not instrument C.
+// The rest are slow tests of the store and of the WAL, which have one goroutine or share only
+// atomic values.
 const notRaced = "^(TestCyclesDoNotAllocate|TestMemoryOfSmallStrings|TestHeader[A-Z].*|" +
 	"TestQuestionsAllocateNothing|" +
 	"TestRecordedHistories|Test.*AllOrNothing|TestReplicasPayAlike|" +
@@ -64,13 +69,13 @@ const notRaced = "^(TestCyclesDoNotAllocate|TestMemoryOfSmallStrings|TestHeader[
 
 var targets = map[string]func(*results){"check": quick, "lint": lint, "test": basic,
 	"test-system": system, "test-long": allLong,
-	"race": race, "sim": sim, "long": long, "guests": guests}
+	"race": race, "igb": igb, "counts": counts, "sim": sim, "long": long, "guests": guests}
 
 func main() {
 	log.SetFlags(0)
 	if len(os.Args) < 2 || targets[os.Args[1]] == nil {
-		log.Fatal("usage: testrun check|lint|test|test-system|test-long|race|sim|long|guests " +
-			"[flags of go test]")
+		log.Fatal("usage: testrun check|lint|test|test-system|test-long|" +
+			"race|igb|counts|sim|long|guests [flags of go test]")
 	}
 	r := &results{out: os.Stdout, flags: os.Args[2:],
 		gotestsum: must(buildTool("tools/gotestsum", gotestsum)),
@@ -89,39 +94,43 @@ func main() {
 	}
 }
 
-// quick checks the main module, and checks and tests what the change touches.
+// quick checks and tests the packages that the change touches. Those that import them only get a
+// type check: vet and staticcheck would compile them, which takes minutes after a change in paxos.
 func quick(r *results) {
-	r.check("lint", "go", "run", "./tools/lint")
 	changed := must(touched())
-	for _, module := range modules {
-		if module == "." || len(changed[module]) > 0 {
-			r.vet(module)
-			r.test(run{module: module, tag: "system", packages: changed[module]}, "-short", "-p=4")
+	beside(func() {
+		r.check("lint", "go", "run", "./tools/lint")
+		r.check("types", "env", buildtest.LessGC, "go", "run", "./tools/typecheck")
+	}, func() {
+		for _, module := range modules {
+			if packages := changed[module]; len(packages) > 0 && r.canBuild(module) {
+				r.test(run{module: module, tag: "system", packages: packages}, "-short", "-p=4")
+				r.vet(module, packages...)
+			}
 		}
-	}
+	})
 }
 
 func lint(r *results) {
 	r.check("lint", "go", "run", "./tools/lint")
-	r.vet(".")
+	r.vet(".", "./...")
 	beside(func() { // a nested module often waits for one large package
 		for _, module := range modules[1:] {
-			r.vet(module)
+			if r.canBuild(module) {
+				r.vet(module, "./...")
+			}
 		}
 	}, func() {
-		r.check("vet without tags", "env", buildtest.LessGC, "go", "vet", "./...")
 		r.check("api", "env", buildtest.LessGC, "make", "-s", "api")
 	})
 }
 
-// vet runs go vet and staticcheck on all files of a module.
-func (r *results) vet(module string) {
-	const tags = "-tags=system,long"
-	if !r.canBuild(module) {
-		return
-	}
-	r.check("vet "+module, "env", buildtest.LessGC, "go", "-C", module, "vet", tags, "./...")
-	r.check("staticcheck "+module, "env", "-C", module, buildtest.LessGC, linter(), tags, "./...")
+// vet runs go vet and staticcheck on packages of a module. With both tags they see every file.
+func (r *results) vet(module string, packages ...string) {
+	inModule := []string{"env", "-C", module, buildtest.LessGC}
+	args := append([]string{"-tags=system,long"}, packages...)
+	r.check("vet "+module, slices.Concat(inModule, []string{"go", "vet"}, args)...)
+	r.check("staticcheck "+module, slices.Concat(inModule, []string{linter()}, args)...)
 }
 
 // Tests wait more than they compute, so two cores have time for five packages. More would cost CPU
@@ -167,13 +176,13 @@ func (r *results) testTier(tag string, packages byModule, pattern string, flags 
 // which mostly wait for clusters. The virtual machines need both cores, and come last.
 func allLong(r *results) {
 	beside(func() { race(r) }, func() { sim(r) }, func() { long(r) })
-	guests(r)
+	counts(r)
+	beside(func() { igb(r) }, func() { guests(r) })
 }
 
-func race(r *results) {
-	r.races()
-	r.check("counts", "go", "run", "./tools/counts")
-}
+func race(r *results) { r.races("race", racePackages...) }
+
+func counts(r *results) { r.check("counts", "go", "run", "./tools/counts") }
 
 func sim(r *results) {
 	_, pattern := r.findTier("long")
@@ -186,30 +195,35 @@ func long(r *results) {
 	packages["."] = slices.DeleteFunc(inOrder(packages["."], longest),
 		func(name string) bool { return name == simulator })
 	r.testTier("long", packages, pattern, "-p=3", "-parallel=4")
+	r.races("long", slowRacePackage)
 }
 
-// guests runs the virtual machines side by side.
+func igb(r *results) { r.guest("zerocopy on igb", "-steps=^igb") }
+
+// guests runs the other virtual machines side by side.
 func guests(r *results) {
+	beside(func() { r.guest("zerocopy", "-igb=false") },
+		func() { r.guest("oldest kernel", "-kernel=oldest") })
+}
+
+// guest runs vmlab with a flag.
+func (r *results) guest(name, flag string) {
 	if os.Getenv("WIREPAXOS_VMLAB") == "0" {
-		r.skip("zerocopy and kernels", "switched off by WIREPAXOS_VMLAB=0")
+		r.skip(name, "switched off by WIREPAXOS_VMLAB=0")
 		return
 	}
-	guest := func(name, flag string) func() {
-		return func() { r.check(name, "go", "run", "./tools/vmlab", flag) }
-	}
-	beside(guest("zerocopy", "-igb=false"), guest("oldest kernel", "-kernel=oldest"),
-		guest("zerocopy on igb", "-steps=^igb"))
+	r.check(name, "go", "run", "./tools/vmlab", flag)
 }
 
-// races runs the default and system tests of racePackages under the race detector. It makes them
+// races runs the default and system tests of packages under the race detector. It makes them
 // compute more than they wait.
-func (r *results) races() {
+func (r *results) races(part string, packages ...string) {
 	compiler, _, _ := strings.Cut(must(output("go", "env", "CC")), " ")
 	if _, err := exec.LookPath(compiler); err != nil {
 		r.skip("race detector", "needs the C compiler "+compiler)
 		return
 	}
-	r.test(run{module: ".", tag: "system", race: true, packages: racePackages},
+	r.test(run{module: ".", tag: "system", part: part, race: true, packages: packages},
 		"-p=4", fmt.Sprint("-parallel=", runtime.GOMAXPROCS(0)), "-skip", notRaced)
 }
 

@@ -165,7 +165,7 @@ func TestSummaryIsBounded(t *testing.T) {
 func TestOnlyUnexpectedSkipsFail(t *testing.T) {
 	t.Setenv("CC", "hidden")
 	r := &results{logs: t.TempDir(), skipsFail: true}
-	r.races()
+	race(r)
 	r.skip("p TestA", "a log line needs Linux 6.4")
 	expect(t, summary(r), "! race detector: needs the C compiler hidden\n",
 		"\nskipped: p TestA: a log line needs Linux 6.4\n", "0 passed, 1 failed, 1 skipped")
