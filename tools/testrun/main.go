@@ -15,6 +15,7 @@ package main
 import (
 	"fmt"
 	"log"
+	"maps"
 	"os"
 	"os/exec"
 	"runtime"
@@ -98,15 +99,16 @@ func main() {
 // type check: vet and staticcheck would compile them, which takes minutes after a change in paxos.
 func quick(r *results) {
 	changed := must(touched())
+	maps.DeleteFunc(changed, func(module string, _ []string) bool { return !r.canBuild(module) })
 	beside(func() {
+		for module, packages := range changed {
+			r.test(run{module: module, tag: "system", packages: packages}, "-short", "-p=4")
+		}
+	}, func() { // vet comes last, when the tests' build has compiled what it needs
 		r.check("lint", "go", "run", "./tools/lint")
 		r.check("types", "env", buildtest.LessGC, "go", "run", "./tools/typecheck")
-	}, func() {
-		for _, module := range modules {
-			if packages := changed[module]; len(packages) > 0 && r.canBuild(module) {
-				r.test(run{module: module, tag: "system", packages: packages}, "-short", "-p=4")
-				r.vet(module, packages...)
-			}
+		for module, packages := range changed {
+			r.vet(module, packages...)
 		}
 	})
 }
