@@ -102,6 +102,11 @@ func (f *fleet) found() {
 	for id := 1; id <= 3; id++ {
 		f.start(id, "replica"+f.peers(id, 3))
 	}
+	f.bootstrap()
+}
+
+// bootstrap begins the cluster of the first three machines.
+func (f *fleet) bootstrap() {
 	f.await("node 1 waits", func() bool { return f.running[1].Said() != "" })
 	f.admin(1, "bootstrap SOCKET")
 	f.awaitVoters(1, 2, 3)
@@ -302,7 +307,7 @@ func TestLongGrowAfterUpgrade(t *testing.T) {
 	for id := 1; id <= 3; id++ { // level 0 has no roster
 		f.start(id, "replica --hold-level"+f.peers(id, 3))
 	}
-	f.awaitVoters(1, 2, 3)
+	f.bootstrap()
 	f.installed = ""
 	for id := 1; id <= 3; id++ {
 		f.start(id, "replica"+f.peers(id, 3))
