@@ -54,7 +54,7 @@ const newClusterText = `Prints a cluster.toml to fill in: 3 replicas and a clien
 replica needs an identity: run "wirepaxos acceptor init" on its machine.
 
   --local N   a complete file for N replicas on this machine, without root
-  --peers     the file that is equivalent to that flag of the other commands
+  --peers     the file that is equivalent to that flag; needs no identities
   --groups N  a file with several consensus groups
   --from      an EMPTY cluster like another; "cluster recover" keeps the data` + usage.More +
 	`With --peers it prints the file that is equivalent to that flag of the other
