@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"sync"
 	"syscall"
 )
@@ -22,30 +23,45 @@ const (
 
 func init() {
 	if len(os.Args) == 1 && os.Args[0] == reaperName {
-		_, _ = io.Copy(io.Discard, os.Stdin) // an error means the end too
+		folders, _ := io.ReadAll(os.Stdin) // an error means the end too
 		reap(os.Getenv(testVariable))
+		for folder := range strings.SplitSeq(string(folders), "\x00") {
+			_ = os.RemoveAll(folder) // the last one is "", which does nothing
+		}
 		os.Exit(0)
 	}
 }
 
 // startReaper starts the reaper for the labs that this process and its children build from now on.
-var startReaper = sync.OnceValue(func() error {
+// It returns the reaper's input, which it keeps open until this process ends.
+var startReaper = sync.OnceValues(func() (io.Writer, error) {
 	if err := os.Setenv(testVariable, fmt.Sprint(self())); err != nil {
-		return err
+		return nil, err
 	}
-	// No finalizer closes a bare descriptor, so the writing end lasts as long as this process.
-	var pipe [2]int
-	if err := syscall.Pipe2(pipe[:], syscall.O_CLOEXEC); err != nil {
-		return err
-	}
-	input := os.NewFile(uintptr(pipe[0]), "pipe")
-	defer input.Close()
 	reaper := exec.Command("/proc/self/exe")
 	reaper.Args[0] = reaperName
 	reaper.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // Ctrl-C does not reach it
-	reaper.Stdin = input
-	return reaper.Start()
+	input, err := reaper.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
+	return input, reaper.Start()
 })
+
+// MkdirTemp is os.MkdirTemp for the files of a test's lab. If the test does not remove the folder,
+// it is removed after the labs when the test binary ends.
+func MkdirTemp(dir, pattern string) (string, error) {
+	reaper, err := startReaper()
+	if err != nil {
+		return "", err
+	}
+	folder, err := os.MkdirTemp(dir, pattern)
+	if err != nil {
+		return "", err
+	}
+	_, err = io.WriteString(reaper, folder+"\x00")
+	return folder, err
+}
 
 // reap removes the labs of a test binary. Nobody is left to read its errors: a lab that it cannot
 // remove keeps its state file, for `wirepaxos lab down`.

@@ -17,10 +17,15 @@ func TestInterruptedTestLeavesNoLab(t *testing.T) {
 	const variable = "NETLAB_TEST_INTERRUPTED"
 	Need(t)
 	if name := os.Getenv(variable); name != "" {
+		if _, err := MkdirTemp("", name); err != nil {
+			t.Fatal(err)
+		}
 		otherOwner(t, name+"c")
 		ownAndWait(name)
 	}
 	bystander := up(t, Spec{Hosts: hostsNamed("a", "b")})
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
 	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGKILL} {
 		name := fmt.Sprintf("%s_%d", nameFor(t), signal)
 		test := systemtest.Start(t, systemtest.Self(variable+"="+name, "-test.run=^"+t.Name()+"$"))
@@ -31,7 +36,9 @@ func TestInterruptedTestLeavesNoLab(t *testing.T) {
 			t.Fatal(err)
 		}
 		stalltest.Await(t, fmt.Sprint("nothing is left after ", signal), func() bool {
-			return len(leftovers(t, name))+len(leftovers(t, name+"c")) == 0
+			folders, err := os.ReadDir(dir)
+			labs := len(leftovers(t, name)) + len(leftovers(t, name+"c"))
+			return err == nil && len(folders) == 0 && labs == 0
 		})
 	}
 	if phase := phaseOf(t, bystander.Name()); phase != PhaseUp {

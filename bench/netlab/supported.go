@@ -58,7 +58,7 @@ type tester interface {
 // are removed when it ends, even by SIGKILL.
 func Need(t tester) {
 	need(t, Supported())
-	if err := startReaper(); err != nil {
+	if _, err := startReaper(); err != nil {
 		t.Fatalf("start the process that removes the labs of an interrupted test: %v", err)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"wirepaxos/bench"
+	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
@@ -47,6 +48,7 @@ func TestLongPeers(t *testing.T) {
 				var out, complaints bytes.Buffer
 				mtu := "0"
 				if !durable && rig.NoLab() == nil {
+					netlab.Need(t)
 					mtu = "9000"
 				}
 				status := run([]string{
@@ -69,9 +71,7 @@ func TestLongPeers(t *testing.T) {
 }
 
 func TestEtcdOverLinks(t *testing.T) {
-	if err := rig.NoLab(); err != nil {
-		t.Skip(err)
-	}
+	netlab.Need(t)
 	var out, complaints bytes.Buffer
 	status := run([]string{"etcd", "--warmup", "50ms", "--duration", "200ms", "--links",
 		`{"Link":{"RTT":20000000}}`, "--encrypted", "--acceptors", "5"}, nil, &out, &complaints)

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
 	"wirepaxos/internal/seedtest"
 	"wirepaxos/internal/systemtest"
@@ -83,6 +84,8 @@ func startMachines(t *testing.T) *machines {
 	c := rig.NewConfig()
 	if rig.NoLab() != nil {
 		c.Transport = cluster.TransportUDP
+	} else {
+		netlab.Need(t)
 	}
 	c.Layout, c.Program = rig.LayoutProcessPerRole, systemtest.Program(t, "cmd/wirepaxos")
 	c.Proposers, c.Learners = 3, 2

@@ -38,7 +38,7 @@ func newMachines(t *testing.T, name string, count int, host netlab.HostSpec) *ma
 	m := &machines{t: t, bin: bin, running: map[string]*netlab.Process{}}
 	var err error
 	// The name is short, for sockets. /tmp may be in memory, where a node refuses to keep its log.
-	m.folder, err = os.MkdirTemp("/var/tmp", "wp")
+	m.folder, err = netlab.MkdirTemp("/var/tmp", "wp")
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(m.folder) })
 	spec := netlab.Spec{Name: fmt.Sprint(name, os.Getpid())}
