@@ -83,17 +83,21 @@ func (o *options) count(ctx context.Context, steps []script.Step, out io.Writer)
 	if o.processes || failure != nil {
 		return failure
 	}
-	text, err := os.ReadFile(recordFile)
+	recorded, err := readRecord(".")
 	if err != nil {
 		return err
-	}
-	recorded, err := parseRecord(string(text))
-	if err != nil {
-		return fmt.Errorf("%s: %w", recordFile, err)
 	}
 	now := newRecord(runtime.Version()+" and Linux "+r.kernel, r.counts)
 	if o.update {
 		return os.WriteFile(recordFile, []byte(recorded.with(now).String()), 0o644)
+	}
+	if recorded.tools != now.tools {
+		fmt.Fprintf(out, "%s was counted with %s, and this is %s: its commit is counted again\n",
+			recordFile, recorded.tools, now.tools)
+		recorded, err = o.recount(ctx, out)
+		if err != nil {
+			return err
+		}
 	}
 	return recorded.compare(now, out)
 }

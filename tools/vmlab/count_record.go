@@ -1,9 +1,13 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -37,6 +41,43 @@ func newRecord(tools string, c counts) record {
 		r.points[name] = [2]float64{n.All.Total, n.Leader.Total}
 	}
 	return r
+}
+
+// readRecord reads the record of the checkout in a folder.
+func readRecord(root string) (record, error) {
+	path := filepath.Join(root, recordFile)
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return record{}, err
+	}
+	r, err := parseRecord(string(text))
+	if err != nil {
+		return r, fmt.Errorf("%s: %w", path, err)
+	}
+	return r, nil
+}
+
+// recountScript unpacks the commit that last wrote the record $1 into the folder $2, and records
+// there with the further arguments.
+const recountScript = `set -eo pipefail
+git() { command git -c safe.directory='*' "$@"; }
+git archive "$(git log -1 --format=%H -- "$1")" | tar -x -C "$2"
+exec go -C "$2" run ./tools/vmlab -count -update "${@:3}"`
+
+// recount returns the record as its commit counts it with today's compiler and kernel.
+func (o *options) recount(ctx context.Context, out io.Writer) (record, error) {
+	root, err := os.MkdirTemp("", "vmlab-")
+	if err != nil {
+		return record{}, err
+	}
+	defer os.RemoveAll(root)
+	cmd := exec.CommandContext(ctx, "bash", "-c", recountScript, "bash", recordFile, root,
+		"-steps", o.steps, "-suite", o.suite)
+	cmd.Stdout, cmd.Stderr = out, out
+	if err := cmd.Run(); err != nil {
+		return record{}, fmt.Errorf("count the commit that last wrote %s: %w", recordFile, err)
+	}
+	return readRecord(root)
 }
 
 func parseRecord(text string) (record, error) {
@@ -91,11 +132,6 @@ func (r record) compare(now record, out io.Writer) error {
 			}
 		}
 		fmt.Fprintln(out)
-	}
-	if r.tools != now.tools {
-		fmt.Fprintf(out, "skipped: %s was counted with %s, and this is %s: record it again with "+
-			"UPDATE=1, on the commit that last wrote it\n", recordFile, r.tools, now.tools)
-		return nil
 	}
 	if risen != nil {
 		return fmt.Errorf("%w: over %.0f %% more instructions than in %s: %s: -profile shows where",

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -49,11 +50,6 @@ func TestRiseOfACountFails(t *testing.T) {
 func TestCountsOfOtherToolsAreNotMixed(t *testing.T) {
 	recorded := newRecord("old", counts{"a": countOf(1000, 400), "b": countOf(1000, 400)})
 	risen := counts{"a": countOf(2000, 800)}
-	var said strings.Builder
-	err := recorded.compare(newRecord("new", risen), &said)
-	if err != nil || !strings.Contains(said.String(), "\nskipped: ") {
-		t.Errorf("%v, and it says %q", err, said.String())
-	}
 	for tools, want := range map[string]int{"old": 2, "new": 1} {
 		if got := recorded.with(newRecord(tools, risen)).points; len(got) != want {
 			t.Errorf("with %s tools the record has %v", tools, got)
@@ -61,8 +57,28 @@ func TestCountsOfOtherToolsAreNotMixed(t *testing.T) {
 	}
 }
 
+// A stand-in for go shows which tree is counted: it keeps that tree's record, and adds to it.
+func TestRecountTakesTheCommitOfTheRecord(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const setUp = `git init -q; mkdir bench bin
+		commit() { git add -A; git -c user.name=a -c user.email=a@localhost commit -qm x; }
+		echo 'a 1 1' > bench/instructions.txt; echo 'b 2 2' > code; commit
+		echo 'b 3 3' > code; commit
+		echo 'cat "$2/code" >> "$2/bench/instructions.txt"' > line
+		echo '#!/bin/sh' | cat - line > bin/go; chmod +x bin/go`
+	if said, err := exec.Command("sh", "-ec", setUp).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, said)
+	}
+	bin, _ := filepath.Abs("bin")
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+	r, err := new(options).recount(t.Context(), t.Output())
+	if err != nil || r.points["b"] != [2]float64{2, 2} {
+		t.Errorf("%v, %v", r, err)
+	}
+}
+
 func TestEveryPointIsRecorded(t *testing.T) {
-	recorded, err := parseRecord(readText(t, "../../"+recordFile))
+	recorded, err := readRecord("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
