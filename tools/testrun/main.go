@@ -108,6 +108,9 @@ func quick(r *results) {
 		r.check("lint", "go", "run", "./tools/lint")
 		r.check("types", "env", buildtest.LessGC, "go", "run", "./tools/typecheck")
 		for module, packages := range changed {
+			if module != "." { // it is small, and has no type check
+				packages = []string{"./..."}
+			}
 			r.vet(module, packages...)
 		}
 	})

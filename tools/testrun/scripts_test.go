@@ -55,6 +55,7 @@ func TestCIEndsWithWhatWentWrong(t *testing.T) {
 		"\n10 passed, 2 failed, 1 skipped\n")
 	expect(t, script(t, ".ci/run quick long", 0), "\n3 passed, 0 failed, 0 skipped\n")
 	script(t, ".ci/run sim", 1)
+	expect(t, script(t, "env SEEDS=many .ci/run seeds", 2), "want a number")
 	expect(t, script(t, ".ci/run races", 2), "there is no part races")
 }
 
@@ -100,7 +101,8 @@ func TestReleaseCheckRunsEachCheckOnce(t *testing.T) {
 		t.Errorf("it repeats a target: %q", release)
 	}
 	containedIn := map[string]string{"test": "\n== go-test\n", "test-long PART=igb": "made zerocopy.",
-		"test-long PART=guests": "made kernels.", "mutants MUTANTFLAGS=-sample 12": "made mutants."}
+		"test-long PART=guests": "made kernels.", "mutants MUTANTFLAGS=-sample 12": "made mutants.",
+		"test-long PART=counts": "made bench-check."}
 	for _, part := range made(script(t, "env SEEDS=2000 .ci/run all", 0)) {
 		step, isContained := containedIn[part]
 		if slices.Contains(release, part) == isContained || !strings.Contains(string(out), step) {
@@ -117,6 +119,7 @@ func TestCIStopsAfterTheDefaultTests(t *testing.T) {
 
 func TestReleaseCheckResumes(t *testing.T) {
 	withScripts(t, `fuzz) [ -e out/well ];;
+		zerocopy) echo 'skipped: the NICs of several queues'; echo '9 steps passed';;
 		kube) [ -e out/well ] || echo 'skipped: no root';;
 		soak) [ -e out/well ] || kill $SCRIPT;;`)
 	const line = ".ci/release fuzz image kube soak seeds"
@@ -124,6 +127,7 @@ func TestReleaseCheckResumes(t *testing.T) {
 	expect(t, words(script(t, line, 130)), "fuzz FAILED", "image passed", "kube skipped: no root",
 		"soak not run", "seeds not run")
 	script(t, ".ci/release kube", 1)
+	expect(t, script(t, ".ci/release zerocopy", 1), "skipped in part: the NICs")
 	write(t, map[string]string{"out/well": ""})
 	out := script(t, line, 0)
 	expect(t, out, "made fuzz.", "made kube.", "made soak.", "made sim FIRST=")
