@@ -355,3 +355,15 @@ func TestProcessThatHasVotedStaysTheOriginal(t *testing.T) {
 		}
 	}
 }
+
+// A hidden process sends only to the members that it knows, and no other can find it.
+func TestHiddenProcessIsFoundByThoseItKnows(t *testing.T) {
+	s := newSite()
+	s.p[3].Hidden = true
+	s.Delivered(s.p[3], 2, founders[1:], founders[1:])
+	for member, want := range map[int]bool{1: false, 2: true} {
+		if got := s.finds(s.p[member], s.p[3]); got != want {
+			t.Errorf("member %d finds it: %v, want %v", member, got, want)
+		}
+	}
+}

@@ -12,7 +12,11 @@ func (m *Model) linked(p, q *Process) bool {
 	return p.Member != q.Member && !p.Paused && !q.Paused && m.Network.Linked(p.Machine, q.Machine)
 }
 
-func (m *Model) finds(p, q *Process) bool { return m.Network.Finds(p.Machine, q.Member, q.Machine) }
+// finds reports whether p finds q. A hidden process is found only by the members that it sends to.
+func (m *Model) finds(p, q *Process) bool {
+	isUnheard := q.Hidden && !q.lists(p.Member)
+	return !isUnheard && m.Network.Finds(p.Machine, q.Member, q.Machine)
+}
 
 // mayHear reports whether p could take q for q's member.
 func (m *Model) mayHear(p, q *Process) bool {
