@@ -110,6 +110,9 @@ func (a *Acceptor) checkRollback(now Time, in []Message, out *Outbox) bool {
 	return false
 }
 
+// hasBegun reports whether this run of the acceptor has ever started the check.
+func (r *rollbackCheck) hasBegun() bool { return r.retry != 0 }
+
 // open reports whether an answer is missing, or is yet to be acted on.
 func (r *rollbackCheck) open() bool { return r.asks || r.waits != 0 }
 

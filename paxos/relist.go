@@ -16,11 +16,13 @@ func (a *Acceptor) SetMembers(m Members) {
 	a.leases.Retain(wire.SetOfAll(m.Learners))
 	r := &a.rollback
 	r.counting = wire.SetOfAll(m.Proposers) | wire.SetOfAll(m.Learners)
-	all := (r.counting | wire.SetOfAll(m.Acceptors)) &^ wire.SetOf(a.cfg.ID)
+	asked := r.counting // a new member may know a later position too (G9)
 	if r.asks {
-		r.waits = all &^ r.answered
+		asked |= wire.SetOfAll(m.Acceptors)
 	}
-	r.waits &= all
+	if r.hasBegun() {
+		r.waits = asked &^ r.answered &^ wire.SetOf(a.cfg.ID)
+	}
 }
 
 // SetMembers replaces the lists of nodes.

@@ -89,6 +89,10 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.handover(t, d)
 	case "members":
 		s.members(t, d)
+	case "list":
+		s.configure(t, d)
+		role := s.roles[d.CmdArgs[0].Key+" "+d.CmdArgs[1].Key]
+		role.(interface{ SetMembers(Members) }).SetMembers(s.group.members)
 	case "read":
 		s.read(d)
 	case "wrote":

@@ -48,14 +48,15 @@ func (rc *Recovery) Remembers(out *outbox.Outbox) bool {
 // that has lost its votes: going on without them is an operator's decision.
 func (rc *Recovery) AwaitsVoters(now wire.Time) bool {
 	g, low := rc.group, rc.group.Open(rc.window.Low())
-	var missing, refusing, doubtful, rolledBack wire.NodeSet
+	var promised, refusing, doubtful, rolledBack wire.NodeSet
 	for k, id := range g.Acceptors {
 		r, a := &rc.promises[k], &rc.acceptors.Of[k]
-		missing = wire.With(missing, id, g.NodesFrom(low).Has(id) && !r.done)
+		promised = wire.With(promised, id, r.done)
 		refusing = wire.With(refusing, id, a.Incarnation != 0 && a.JoinEpoch == 0)
 		doubtful = wire.With(doubtful, id, r.done && r.doubt)
 		rolledBack = wire.With(rolledBack, id, r.done && r.rolledBack)
 	}
+	missing := g.NodesFrom(low) &^ promised // also a voter that the roster lacks (G9)
 	rc.Doubt = group.Doubt{Doubtful: doubtful, RolledBack: rolledBack, Missing: missing}
 	if g.MayHide(low, rc.Doubt) && !rc.isWitness() {
 		rc.Restart.Missing = 0

@@ -206,15 +206,14 @@ func (r *Index) hasQuorum() bool {
 // a restart of all a learner waits longer than a proposer, so that no read misses a value which the
 // first leader finds.
 func (r *Index) awaitsVoters(now wire.Time) bool {
-	g, missing := r.group, wire.NodeSet(0)
 	if r.doubtful == 0 && !r.restart.Active() {
 		return false
 	}
+	g, answered := r.group, wire.NodeSet(0)
 	for k, id := range g.Acceptors {
-		if g.NodesFrom(r.window.Next()).Has(id) && r.joinEpochs[k] == 0 {
-			missing |= wire.SetOf(id)
-		}
+		answered = wire.With(answered, id, r.joinEpochs[k] != 0)
 	}
+	missing := g.NodesFrom(r.window.Next()) &^ answered // also a voter that the roster lacks (G9)
 	doubt := group.Doubt{Doubtful: r.doubtful, RolledBack: r.rolledBack, Missing: missing}
 	return g.MayHide(r.window.Next(), doubt) ||
 		r.restart.Waits(now, 2*group.RestartWait(g.Lease), missing)

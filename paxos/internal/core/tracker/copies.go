@@ -18,6 +18,7 @@ type Copies struct {
 	group  *group.View
 	window *window.Window
 	all    wire.NodeSet // the learners of the cluster file
+	listed wire.NodeSet // its acceptors
 
 	// As of the last Hi of each learner.
 	plain      wire.NodeSet // cannot send the application's state
@@ -59,9 +60,10 @@ func (c *Copies) replicas() wire.NodeSet { return c.holders() &^ c.noSnapshot }
 func (c *Copies) TakesSnapshots(id wire.NodeID) bool { return !c.noSnapshot.Has(id) }
 
 // surplus returns how many of the learners in have could go before trimming stops under a set of
-// voters. It is negative if there are too few.
+// voters. It is negative if there are too few. A voter that is not listed counts as a replica
+// without the state (G9).
 func (c *Copies) surplus(voters, have wire.NodeSet) int {
-	if voters&^c.replicas() == 0 {
+	if voters&c.listed&^c.replicas() == 0 {
 		return (have & voters).Len() - wire.Quorum(voters.Len())
 	}
 	holders := c.holders()

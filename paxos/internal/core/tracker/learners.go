@@ -30,13 +30,15 @@ type EvictionPolicy struct {
 // NewLearners returns a tracker with no registered learner.
 func NewLearners(g *group.View, w *window.Window, policy EvictionPolicy) Learners {
 	return Learners{group: g, window: w, policy: policy, Leases: NewLeases(),
-		Copies: Copies{group: g, window: w, all: wire.SetOfAll(g.Learners)}}
+		Copies: Copies{group: g, window: w, all: wire.SetOfAll(g.Learners),
+			listed: wire.SetOfAll(g.Acceptors)}}
 }
 
 // Relist follows a change of the group's lists: it forgets the learners that have left.
 func (t *Learners) Relist() {
 	c, all := &t.Copies, wire.SetOfAll(t.group.Learners)
 	c.all = all
+	c.listed = wire.SetOfAll(t.group.Acceptors)
 	c.plain &= all
 	c.noSnapshot &= all
 	c.witnesses, c.Excused = c.witnesses&all, c.Excused&all
