@@ -34,16 +34,16 @@ var modules = []string{".", "bench/peers", "tools/apidiff", "tools/kvclients", "
 // racePackages are where goroutines or loops share memory. Those that last longest begin first.
 var racePackages = []string{
 	"./paxos/node", "./cmd/paxoskv/internal/server", "./paxos/replica", "./paxos/wal",
-	"./dataplane/afxdp", "./cmd/paxoskv/internal/store",
-	"./dataplane", "./dataplane/mem", "./dataplane/udp", "./paxos/client",
+	"./dataplane/afxdp", "./dataplane", "./dataplane/mem", "./dataplane/udp", "./paxos/client",
 	"./paxos/delivery", "./paxos/delivery/relay", "./paxos/control", "./paxos/host",
 	"./paxos/child", "./paxos/watch", "./paxos/node/internal/wiring", "./paxos/replica/replicatest",
 	"./cmd/paxoskv/internal/sentinel", "./internal/logs", "./internal/wait", "./internal/connlimit",
 	"./internal/tier",
 }
 
-// slowRacePackage sends a store every kind of command. Under the race detector that is a long test.
-const slowRacePackage = "./cmd/paxoskv/internal/kvcheck"
+// longRacePackages run under the race detector only with the long tests. They try every kind of
+// command, and the server's tests have the same goroutines.
+var longRacePackages = []string{"./cmd/paxoskv/internal/kvcheck", "./cmd/paxoskv/internal/store"}
 
 // longest are the packages whose long tests take minutes. They begin first.
 var longest = []string{"./cmd/wirepaxos", "./cmd/paxoskv"}
@@ -182,7 +182,8 @@ func (r *results) testTier(tag string, packages byModule, pattern string, flags 
 func allLong(r *results) {
 	beside(func() { race(r) }, func() { sim(r) }, func() { long(r) })
 	counts(r)
-	beside(func() { igb(r) }, func() { guests(r) })
+	igb(r)
+	guests(r)
 }
 
 func race(r *results) { r.races("race", racePackages...) }
@@ -200,15 +201,17 @@ func long(r *results) {
 	packages["."] = slices.DeleteFunc(inOrder(packages["."], longest),
 		func(name string) bool { return name == simulator })
 	r.testTier("long", packages, pattern, "-p=3", "-parallel=4")
-	r.races("long", slowRacePackage)
+	r.races("long", longRacePackages...)
 }
 
-func igb(r *results) { r.guest("zerocopy on igb", "-steps=^igb") }
+// igb runs a cluster in zero-copy mode, and stops a replica.
+func igb(r *results) { r.guest("zerocopy on igb", "-steps=^igb(-stopped)?$") }
 
 // guests runs the other virtual machines side by side.
 func guests(r *results) {
 	beside(func() { r.guest("zerocopy", "-igb=false") },
-		func() { r.guest("oldest kernel", "-kernel=oldest") })
+		func() { r.guest("oldest kernel", "-kernel=oldest") },
+		func() { r.guest("tuning of igb", "-steps=^igb-(readme|retune|napi|udp4)$") })
 }
 
 // guest runs vmlab with a flag.
