@@ -100,9 +100,13 @@ func TestReleaseCheckRunsEachCheckOnce(t *testing.T) {
 	if len(slices.Compact(slices.Clone(release))) != len(release) {
 		t.Errorf("it repeats a target: %q", release)
 	}
-	containedIn := map[string]string{"test": "\n== go-test\n", "test-long PART=igb": "made zerocopy.",
-		"test-long PART=guests": "made kernels.", "mutants MUTANTFLAGS=-sample 12": "made mutants.",
-		"test-long PART=counts": "made bench-check."}
+	containedIn := map[string]string{
+		"test":                           "\n== go-test\n",
+		"test-long PART=igb":             "made zerocopy.",
+		"test-long PART=guests":          "made kernels.",
+		"test-long PART=counts":          "made bench-check.",
+		"mutants MUTANTFLAGS=-sample 12": "made mutants.",
+	}
 	for _, part := range made(script(t, "env SEEDS=2000 .ci/run all", 0)) {
 		step, isContained := containedIn[part]
 		if slices.Contains(release, part) == isContained || !strings.Contains(string(out), step) {

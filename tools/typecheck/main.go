@@ -1,6 +1,6 @@
 // Command typecheck reports the type errors in the module of the current folder, with the tests of
 // all tiers. It reads only the source. After a change in a package that most others import, it thus
-// needs a tenth of the time of the compiler or go vet. The exit status is 1 after any error.
+// takes far less time than the compiler or go vet. The exit status is 1 after any error.
 package main
 
 import (

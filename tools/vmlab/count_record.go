@@ -15,7 +15,8 @@ import (
 // recordFile has the counts of the last release, or of a later change that meant to alter them.
 const recordFile = "bench/instructions.txt"
 
-const recordHead = `# Instructions for a value in lockstep, on Linux's igb driver: see bench/README.md.
+const recordHead = "" +
+	`# Instructions for a value in lockstep, on Linux's igb driver: see bench/README.md.
 # "make instructions" fails if one rises by over 1 %. UPDATE=1 records.
 # SETUP-BYTESxIN_FLIGHT-KEY      all  leader
 `

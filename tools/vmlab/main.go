@@ -233,7 +233,8 @@ func (o *options) chosen() ([]script.Step, error) {
 	case !o.counts && (o.processes || o.profile || o.update):
 		return nil, errors.New("-processes, -profile and -update need -count")
 	case o.processes && o.update:
-		return nil, errors.New("the counts of -processes vary, and are not recorded: leave out -update")
+		return nil, errors.New("the counts of -processes vary, and are not recorded: " +
+			"leave out -update")
 	case o.counts && (o.kernel != "" || o.accel == "kvm"):
 		return nil, errors.New("-count has its own kernel and an emulated machine: leave out " +
 			"-kernel and -accel")
