@@ -94,13 +94,13 @@ var runs = []run{
 	breaks("founding", "NODES=2 WIPES=2", "BEGIN_ALONE"),
 	breaks("founding", "NODES=2 WIPES=2", "NEVER_DONE"),
 
-	holds("restore", "ACCEPTORS=3 BALLOTS=3", ""),
-	holds("restore", "ACCEPTORS=5 BALLOTS=2", ""),
-	breaks("restore", "ACCEPTORS=3 BALLOTS=2", "COUNT_RESTORED"),
-	breaks("restore", "ACCEPTORS=5 BALLOTS=2", "ONE_MORE"),
-	breaks("restore", "ACCEPTORS=3 BALLOTS=2", "ANY_LEADER"),
-	breaks("restore", "ACCEPTORS=3 BALLOTS=2", "ANY_PREPARE"),
-	breaks("restore", "ACCEPTORS=3 BALLOTS=2", "NEVER_DONE"),
+	holds("descent", "WRITES=3 STARTS=3", ""),
+	breaks("descent", "WRITES=3 STARTS=3", "ADMIT_ALL"),
+	breaks("descent", "WRITES=3 STARTS=3", "COUNTER"),
+	breaks("descent", "WRITES=3 STARTS=3", "NO_SKIP"),
+	breaks("descent", "WRITES=3 STARTS=3", "COPY_DECIDES"),
+	breaks("descent", "WRITES=3 STARTS=3", "ANY_REJOINS"),
+	breaks("descent", "WRITES=3 STARTS=3", "NEVER_DONE"),
 }
 
 // largeRuns take minutes.
@@ -109,6 +109,7 @@ var largeRuns = []run{
 	holds("membership", "BALLOTS=3 DISTANCE=2", ""),
 	holds("membership", "BALLOTS=3 DISTANCE=2", "EMPTY_TAIL"),
 	holds("membership", "BALLOTS=2 DISTANCE=2 EPOCHS=3 INSTANCES=5", ""),
+	holds("descent", "WRITES=4 STARTS=3", ""),
 }
 
 func (r run) String() string {
