@@ -227,7 +227,7 @@ func (a *Acceptor) onAccept(now Time, m *Message, out *Outbox) {
 	case a.joinEpoch == 0:
 		a.refuseToVote(m, out)
 		return
-	case a.outdated(m), a.mayHaveOutbid(m): // P2, W6
+	case a.outdated(m): // P2
 		a.Counters.Preempted++
 		a.preempt(m, out)
 		return

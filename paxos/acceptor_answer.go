@@ -29,7 +29,7 @@ func (a *Acceptor) onPrepare(now Time, m *Message, out *Outbox) {
 	case a.joinEpoch == 0:
 		a.refuseToVote(m, out)
 		return
-	case a.outdated(m), a.mayHaveOutbid(m): // P1, W6
+	case a.outdated(m): // P1
 		a.Counters.Preempted++
 		a.preempt(m, out)
 		return
@@ -46,7 +46,6 @@ func (a *Acceptor) onPrepare(now Time, m *Message, out *Outbox) {
 					Incarnation: m.FromIncarnation})
 		}
 	}
-	a.doubt.prepared = m.Ballot
 	a.Counters.Prepares++
 	a.hearPrepare(now, m)
 	from := max(m.Instance, a.low)

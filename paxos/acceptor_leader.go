@@ -51,7 +51,7 @@ func (a *Acceptor) onHeartbeat(now Time, m *Message, out *Outbox) {
 		return
 	case m.Epoch > a.members.Epoch: // M7: an answer would acknowledge the low watermark
 		return
-	case m.Ballot < a.promised, a.mayHaveOutbid(m):
+	case m.Ballot < a.promised:
 		a.Counters.Preempted++
 		a.preempt(m, out)
 		return

@@ -1,6 +1,9 @@
 package paxos
 
 import (
+	"cmp"
+	"fmt"
+
 	"wirepaxos/paxos/internal/core/group"
 	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
@@ -15,8 +18,9 @@ import (
 // an answer is past the end of its WAL, it has lost promises and must rejoin as a new member. That
 // also holds for an answer that arrives after it has stopped waiting. PROTOCOL.md, W5.
 //
-// A position from a peer's disk only makes the acceptor doubtful (W6): all nodes may have been
-// restored from snapshots that are seconds apart, and would then all lose their votes.
+// After a position from a peer's disk it keeps its votes until it hears a leader (W6). All nodes
+// may have been restored from snapshots that are seconds apart, and a disaster recovery then needs
+// those votes.
 
 // recallRetries is how many retry intervals the rollback check waits for further answers. After
 // that the acceptor asks the remaining nodes once per recallRetries intervals.
@@ -38,8 +42,9 @@ type rollbackCheck struct {
 	acked group.WALPosition // highest position in any answer
 	by    NodeID            // sender of that answer
 
-	recorded  uint64 // highest sequence of its join epoch that a peer has recorded
-	recovered bool   // a doubt about all votes of earlier runs has ended
+	behind  bool   // its WAL ends before a position that a peer has recorded
+	led     bool   // a node that has answered has sent a heartbeat since then
+	refuser NodeID // it has lately said that the WAL has diverged; 0: no node has
 
 	incarnation Incarnation // this run of the acceptor
 	detected    bool        // it lost its vote in this run
@@ -84,19 +89,30 @@ func (a *Acceptor) checkRollback(now Time, in []Message, out *Outbox) bool {
 		switch m := &in[i]; m.Kind {
 		case wire.KindWord:
 			a.onWord(now, m)
+		case wire.KindHeartbeat:
+			if r.behind && r.answered.Has(m.From) {
+				r.led, r.by = true, cmp.Or(r.by, m.From)
+			}
 		case wire.KindMembers: // the members in its WAL may be gone for good
 			if next, ok := wire.MembershipIn(m); ok {
 				r.follow(&next)
 			}
 		}
 	}
+	if now >= r.until || !r.waits.Has(r.refuser) {
+		r.refuser = 0
+	}
 	waitedEnough := now >= r.until && r.quorate(a.cfg.ID)
 	if !r.asks || r.waits == 0 || waitedEnough {
-		if r.asks {
+		if r.asks && !r.behind {
 			r.waits, r.next = r.waits&r.counting, now+recallRetries*r.retry
 		}
-		r.asks = a.joinEpoch != 0 && r.acked.IsAfter(group.WALPosition{JoinEpoch: a.joinEpoch,
-			Sequence: r.log}) && !a.dropVote(out)
+		mustDrop := a.lacks(r.acked) || r.led
+		if mustDrop {
+			r.asks = !a.dropVote(out)
+		} else {
+			r.asks = r.behind
+		}
 	}
 	r.ask(now, out)
 	if !r.asks {
@@ -108,6 +124,12 @@ func (a *Acceptor) checkRollback(now Time, in []Message, out *Outbox) bool {
 		}
 	}
 	return false
+}
+
+// lacks reports whether the acceptor has a vote, and its WAL ended before a position at its start.
+func (a *Acceptor) lacks(w group.WALPosition) bool {
+	own := group.WALPosition{JoinEpoch: a.joinEpoch, Sequence: a.rollback.log}
+	return a.joinEpoch != 0 && w.IsAfter(own)
 }
 
 // hasBegun reports whether this run of the acceptor has ever started the check.
@@ -155,35 +177,45 @@ func (a *Acceptor) onWord(now Time, m *Message) {
 	if !r.waits.Has(m.From) || wire.Recaller(m) != a.rollback.incarnation {
 		return
 	}
+	r.until = now + recallRetries*r.retry
+	if m.Flags&wire.FlagDiverged != 0 && a.mustStayOut() {
+		r.asks, r.refuser = true, m.From
+		r.next = min(r.next, now+r.retry)
+		return
+	}
 	r.waits &^= wire.SetOf(m.From)
 	r.answered |= wire.SetOf(m.From)
-	r.until = now + recallRetries*r.retry
 	w := group.WALPosition{JoinEpoch: Epoch(m.Generation), Sequence: wire.WALPosition(m)}
 	if m.Flags&wire.FlagRecorded != 0 && w.JoinEpoch == a.joinEpoch {
-		a.onRecorded(w.Sequence)
+		if a.lacks(w) {
+			r.by = m.From
+			a.NoteBehind()
+		}
 	} else if w.IsAfter(r.acked) {
 		r.acked, r.by = w, m.From
 	}
 }
 
-// onRecorded handles a position from a peer's disk.
-func (a *Acceptor) onRecorded(sequence uint64) {
+// mustStayOut reports whether an acceptor whose WAL has diverged keeps its vote unused (D3). If it
+// rejoined, the other roles of its node would bring the state of another history into the cluster.
+// They have no such state if another node has found the WAL merely behind.
+func (a *Acceptor) mustStayOut() bool {
 	r := &a.rollback
-	r.recorded = max(r.recorded, sequence)
-	if sequence > r.log && !r.recovered && !a.DoubtsAll() {
-		a.DoubtAll()
-	}
+	return r.counting.Has(a.cfg.ID) && !r.behind && !a.lacks(r.acked)
 }
 
-// lostSequences exceeds the number of group commits that a rollback can have lost beyond a recorded
-// position.
-const lostSequences = 1 << 32
-
-// NextSequence returns the sequence at which a WAL that was rolled back goes on when its doubt
-// ends. The positions that peers have recorded of the lost part then raise no further doubt.
-func (a *Acceptor) NextSequence() uint64 {
-	return max(a.rollback.log, a.rollback.recorded) + lostSequences
+// NoteBehind tells an acceptor that its WAL ends before a recorded position. It is silent until it
+// hears a leader, and then rejoins as a new member (W6).
+func (a *Acceptor) NoteBehind() {
+	a.rollback.behind = true
+	a.rollback.asks = true
 }
+
+// IsBehind reports whether the acceptor waits for a leader as NoteBehind says.
+func (a *Acceptor) IsBehind() bool { return a.rollback.behind }
+
+// IsRefused reports whether the acceptor is silent because another node knows a vote that it lacks.
+func (a *Acceptor) IsRefused() bool { return a.rollback.behind || a.rollback.refuser != 0 }
 
 // dropVote discards the acceptor's vote and values, as if it had lost its disk. Its identity
 // becomes the current incarnation, under which it can rejoin (M6). It reports false if the WAL is
@@ -200,6 +232,8 @@ func (a *Acceptor) dropVote(out *Outbox) bool {
 	a.values.Clear()
 	a.high, a.stored = a.low, 0
 	a.rollback.detected, a.doubt = true, doubt{}
+	a.rollback.behind = false
+	a.rollback.led = false
 	outbox.Emit(out, Event{Kind: EventWentBack, Node: a.rollback.by})
 	return true
 }
@@ -229,6 +263,13 @@ func (a *Acceptor) Deadline() Time {
 // Silence explains why the rollback check keeps the acceptor from voting, or returns "".
 func (a *Acceptor) Silence() string {
 	switch {
+	case a.rollback.behind:
+		return "its log is older than another node has recorded, as after a restore: " +
+			outbox.RestoreAdvice
+	case a.rollback.refuser != 0:
+		return fmt.Sprintf("node %d has heard votes of this node that its log lacks, and the log "+
+			"has gone on without them. One of the two is a copy or follows one: see \"A node "+
+			"that is refused\" in the runbook", a.rollback.refuser)
 	case a.rollback.asks:
 		return "it has started, and needs the other nodes to confirm its log: start them"
 	case a.rollback.detected && a.joinEpoch == 0:

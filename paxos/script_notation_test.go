@@ -25,7 +25,8 @@ var flagNames = map[string]uint8{"last": wire.FlagLast, "values": wire.FlagValue
 	"away": wire.FlagAway, "tail": wire.FlagTail, "plain": wire.FlagPlain,
 	"restarted": wire.FlagRestarted, "new": wire.FlagNew, "doubt": wire.FlagDoubt,
 	"candidate": wire.FlagCandidate, "recorded": wire.FlagRecorded,
-	"rolled-back": wire.FlagRolledBack, "ping": wire.FlagPing}
+	"rolled-back": wire.FlagAway, "diverged": wire.FlagDiverged,
+	"ping": wire.FlagPing}
 
 func parseMessage(line string) (m Message, err error) {
 	words := strings.Fields(line)
@@ -357,6 +358,7 @@ func flagsOf(kind Kind) []string {
 	}
 	if kind == wire.KindRecall || kind == wire.KindWord {
 		names[1] = "recorded"
+		names[4] = "diverged"
 	}
 	if kind == wire.KindProbed {
 		names[6] = "candidate"

@@ -30,6 +30,9 @@ type PeerStatus struct {
 	Experiment string `json:"experiment,omitempty"`
 	// OtherKey says that only frames that fail authentication come from its address.
 	OtherKey bool `json:"other_key"`
+	// Refused says that the process at its address is ignored, since its log lacks a vote that this
+	// node has heard.
+	Refused bool `json:"refused"`
 
 	RTTNs    int64 `json:"rtt_ns"`          // smoothed round trip; 0: not measured
 	MinRTTNs int64 `json:"min_rtt_ns"`      // without queues
@@ -64,6 +67,9 @@ func (p *PeerStatus) Fault() (word, text string) {
 		return "foreign", fmt.Sprintf("node %d belongs to another cluster, %s", p.Node, p.Cluster)
 	case p.OtherKey:
 		return "other key", fmt.Sprintf("node %d has another key", p.Node)
+	case p.Refused:
+		return "refused", fmt.Sprintf("node %d at %s is ignored, since its log lacks votes that "+
+			"this node has heard", p.Node, p.Address)
 	case p.Silent && !p.Heard:
 		return "never heard", fmt.Sprintf("node %d has never been heard", p.Node)
 	case p.Silent:
@@ -97,6 +103,8 @@ func peerWarnings(s *Status) (t warnings) {
 			t.add("%s, and this node to %s: %s", fault, s.Cluster, outbox.ForeignAdvice)
 		case p.OtherKey:
 			t.add("%v", paxos.Event{Kind: paxos.EventPeerKey, Node: p.Node})
+		case p.Refused:
+			t.add("%s: see \"A node that is refused\" in the runbook", fault)
 		case p.Silent:
 		case fault != "":
 			t.add("%s: check the links, routes, tunnels and firewalls on the way there", fault)

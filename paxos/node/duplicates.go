@@ -138,7 +138,7 @@ func (n *Node) mayYield(own transport.Standing, found *transport.Duplicate) bool
 	acceptor := n.roles.acceptors[0]
 	members := acceptor.Members()
 	backers := n.backers(&members)
-	isVoter := own.Confirmed && !acceptor.DoubtsAll() && backers.Has(acceptor.node)
+	isVoter := own.Confirmed && !acceptor.IsRefused() && backers.Has(acceptor.node)
 	isIgnored := found.Heard != (dataplane.Addr{})
 	return !isVoter || (isIgnored && backers.Len() < paxos.Quorum(members.Size()))
 }
@@ -174,9 +174,6 @@ func (n *Node) noteDuplicate(found transport.Duplicate) {
 	isNews := n.now >= s.until || hasJustYielded
 	*s = sighting{found, n.now + max(minDuplicateNs, n.leaderSilence())}
 	own := n.standing()
-	if own.JoinEpoch != 0 && own.High < found.Other.High && n.roles.acceptors[0].DoubtsAll() {
-		own.Promised = 0 // the elections that fail for its doubt raise its ballot
-	}
 	if n.here.Has(found.Node) && n.mayYield(own, &found) && isBehind(own, found.Other) {
 		n.yield()
 		isNews = true

@@ -68,11 +68,7 @@ func (n *Node) openLog(c *Config, id uint16, s *statedir.State, ac *paxos.Accept
 		}
 		r.durable.Doubt = old.Doubt()
 		if err == nil && old.Doubt() != nil && hasJoined {
-			r.Doubt()
-			if old.RolledBack() {
-				r.DoubtAll()
-			}
-			c.warnf("%s", doubtWarning(paxos.NodeID(id), old.Doubt()))
+			r.resumeDoubt(c, paxos.NodeID(id), old)
 		}
 		return err
 	}
@@ -82,6 +78,16 @@ func (n *Node) openLog(c *Config, id uint16, s *statedir.State, ac *paxos.Accept
 	}
 	return nodeLog.Reset(paxos.LogState{Seat: r.Seat(), Identity: ac.Identity, Members: r.Members(),
 		Among: among})
+}
+
+// resumeDoubt tells an acceptor which votes its log may lack.
+func (r *acceptorRole) resumeDoubt(c *Config, id paxos.NodeID, old *wal.Recovery) {
+	if old.RolledBack() {
+		r.NoteBehind()
+		return
+	}
+	r.Doubt()
+	c.warnf("%s", doubtWarning(id, old.Doubt()))
 }
 
 // logOf returns the log of a node. Its first role opens it, and its other roles follow at once.
@@ -107,6 +113,9 @@ func (n *Node) finishLogs() error {
 		}
 		nodeLog.KeepPositions(n.positionsOf(paxos.NodeID(nodeLog.Config.Identity.Node)))
 		nodeLog.Started()
+	}
+	for _, r := range n.roles.durableAcceptors {
+		r.durable.NodeLog.SkipPositions()
 	}
 	n.planReread()
 	return nil

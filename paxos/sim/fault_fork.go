@@ -163,12 +163,14 @@ func (left *leftover) dropDelivered(id uint16, acked uint64) error {
 			return err
 		}
 	}
-	for uint64(len(votes)) < acked { // each gets a group commit of its own
+	if acked != 0 { // a log without records has no position
 		votes = append(votes, paxos.Record{Kind: outbox.RecordPromise, Ballot: state.Promised,
 			Incarnation: state.PromisedTo})
 	}
 	store := left.storeOf(file, id, cluster.Acceptor)
-	log, err := wal.New(store, left.logConfig(file, id), state)
+	config := left.logConfig(file, id)
+	config.After = acked
+	log, err := wal.New(store, config, state)
 	for k := 0; k < len(votes) && err == nil; k++ {
 		log.Append(votes[k:k+1], state.Low)
 		for op, ok := log.Next(0); ok && err == nil; op, ok = log.Next(0) {

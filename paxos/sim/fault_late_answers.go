@@ -54,7 +54,7 @@ func (m *machine) withhold(frame []byte) []byte {
 		var q paxos.Message
 		rest, _ = paxos.Decode(rest, &q) // the check of the frame was right
 		switch q.Kind {
-		case wire.KindHeartbeat, wire.KindMembers, wire.KindRecall:
+		case wire.KindHeartbeat, wire.KindMembers, wire.KindRecall, wire.KindPath:
 			w.Append(&q)
 		case wire.KindWord:
 			if m.w.now >= m.late.until || m.late.prompt.Has(h.Sender) {

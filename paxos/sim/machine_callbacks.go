@@ -55,7 +55,6 @@ func (m *machine) readJoinEpoch(a *check.Actor) {
 	}
 	r := roleOf[*paxos.Acceptor](m, a.Node)
 	a.Seat, a.Epoch, a.Asks = r.Seat(), r.Members().Epoch, r.Asks()
-	a.RolledBack = r.DoubtsAll()
 	m.fragile.rewrite = m.fragile.rewrite || r.Rewriting()
 }
 

@@ -340,13 +340,6 @@ func (o *ordinary) onStep(v *place, s *node.Stepped) {
 		if len(s.Out.Log) > 0 || v.disk.isImpaired() {
 			v.loggedAt = o.w.now
 		}
-		if roleOf[*paxos.Acceptor](v.machine, v.replicaID()).DoubtsAll() {
-			if acceptsValue(s) {
-				o.checkNoCopy(v, "votes")
-				o.model.VotedInDoubt(v.process)
-			}
-			return
-		}
 		if slices.ContainsFunc(s.Out.Now, isVote) || slices.ContainsFunc(s.Out.After, isVote) {
 			o.noteJoinEpoch(v)
 			o.checkNoCopy(v, "votes")
@@ -383,14 +376,6 @@ func (o *ordinary) senderOf(m *paxos.Message) *guarantee.Process {
 		}
 	}
 	return nil
-}
-
-// acceptsValue reports whether an acceptor casts a new vote in a step, and not only repeats one.
-func acceptsValue(s *node.Stepped) bool {
-	has := func(list []paxos.Message, kind wire.Kind) bool {
-		return slices.ContainsFunc(list, func(m paxos.Message) bool { return m.Kind == kind })
-	}
-	return len(s.Out.Log) > 0 && has(s.In, wire.KindAccept) && has(s.Out.After, wire.KindAccepted)
 }
 
 func (o *ordinary) noteJoinEpoch(v *place) {

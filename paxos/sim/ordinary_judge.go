@@ -15,7 +15,9 @@ import (
 //   - "answered": each answer shows every write that was answered before its call began, and all
 //     answers show one history (history.checkAnswer).
 //   - "serves": after a quiet period, a connected majority of valid voters serves without a person.
-//     Every voter that reaches the leader and a majority answers.
+//     Every voter that reaches the leader and a majority answers. If a member runs twice, that
+//     holds once the second process is stopped (ordinary_twice.go).
+//   - "named": a status names a second process that has to be stopped.
 //   - "fenced": no process with a member's only valid directory is fenced.
 //   - "advice": no status advises stopping or emptying such a process.
 //   - "copy": a directory with old votes that has run beside the valid one never takes its place.
@@ -71,7 +73,11 @@ func (o *ordinary) checkService() {
 			}
 			return
 		}
-		if w.now-since > owedNs {
+		switch {
+		case w.now-since <= owedNs:
+		case o.stopSecondProcesses(missing):
+			since = w.now
+		default:
 			w.suite.Fail("serves", "a majority of valid voters is connected, and %s in %d s%s",
 				missing, owedNs/s, o.describeStatus())
 		}

@@ -45,3 +45,34 @@ func TestReplacedMachineHasNoListeners(t *testing.T) {
 		{afterMs: 8000, verb: killProcess, at: 5},
 		{verb: keepQuiet}})
 }
+
+// Copies of nodes 1 and 2 work in a test network. They reach node 3 while node 1 is down, and again
+// after they and node 3 have restarted (D1 to D4).
+func TestCopiesOfAMajorityAreRefused(t *testing.T) {
+	steps := []step{
+		{afterMs: 3000, verb: closeFirewall},
+		{verb: startBackup, at: firstTestHost, member: 1},
+		{verb: startBackup, at: firstTestHost + 1, member: 2},
+		{afterMs: 15000, verb: burstLoad, at: firstTestHost},
+		{afterMs: 2000, verb: stopProcess, at: 0},
+		{verb: openFirewall},
+		{afterMs: 5000, verb: startProcess, at: 0},
+		{verb: keepQuiet},
+		{verb: killProcess, at: 0},
+		{verb: killProcess, at: 1},
+		{verb: killProcess, at: 2},
+		{verb: killProcess, at: firstTestHost},
+		{verb: killProcess, at: firstTestHost + 1},
+		{verb: startProcess, at: 2},
+		{verb: startProcess, at: firstTestHost},
+		{verb: startProcess, at: firstTestHost + 1},
+		{afterMs: 8000, verb: startProcess, at: 0},
+		{verb: startProcess, at: 1},
+		{verb: keepQuiet}}
+	for _, seed := range []uint64{368, 820097} { // without a key, and with one
+		r := Run(Config{Seed: seed, Profile: ordinaryProfile(t), steps: &steps})
+		if r.Violation != nil || !has(r.Features, insidePromise) || has(r.Features, secondsStopped) {
+			t.Errorf("seed %d: %v, with %v", seed, r.Violation, r.Features)
+		}
+	}
+}

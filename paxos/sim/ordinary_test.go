@@ -262,6 +262,8 @@ func TestShrunkHistories(t *testing.T) {
 			t.Errorf("%s: %v", c.name, r.Violation)
 		} else if !has(r.Features, insidePromise) {
 			t.Errorf("%s was not judged: %v", c.name, r.Features)
+		} else if has(r.Features, secondsStopped) {
+			t.Errorf("%s: the cluster has needed an operator", c.name)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"wirepaxos/internal/crc32c"
@@ -208,9 +209,18 @@ func (l *Log) MarkRolledBack() {
 	l.asked.doubt.Store(true)
 }
 
-// SkipTo makes the records that are appended from now on go to group commits with at least this
-// sequence. A log of version 1 ignores it.
-func (l *Log) SkipTo(sequence uint64) { l.input.skipTo.Store(sequence) }
+// Skip leaves out n sequences, at most MaxSkip, and returns that of the next group commit. Call it
+// before the writer runs. A log of version 1 skips nothing, nor does one that has used up half of
+// all sequences.
+func (l *Log) Skip(n uint64) (next uint64) {
+	if l.next.version == version2 && l.next.sequence < math.MaxInt64-MaxSkip {
+		l.next.sequence += n
+	}
+	return l.next.sequence
+}
+
+// MaxSkip is the limit of Log.Skip.
+const MaxSkip = 1 << 45
 
 // EndDoubt says that the votes which Recovery.Doubt is about no longer matter. The doubt ends on
 // disk after its reason has: the records and the low watermark that were appended so far.

@@ -19,6 +19,7 @@ type Config struct {
 	Memory   int           // bytes of records that may wait for the disk, a power of two
 	Segment  int           // bytes of a segment, a multiple of BlockSize; all have this size
 	Draw     func() uint64 // random source, for New
+	After    uint64        // for New: the sequences of the log begin above this one
 
 	// PauseNs is the group commit delay: the writer pauses after each write, so that the next one
 	// is larger. It is for a log that nobody waits for.
@@ -120,7 +121,6 @@ type input struct {
 	saved      atomic.Uint64 // see NoteSaved
 	covered    atomic.Uint64 // see NoteCheckpoint
 	trusted    atomic.Uint64 // 1 + the position at EndDoubt; 0: it was not called
-	skipTo     atomic.Uint64 // see SkipTo
 	place      atomic.Uint64 // see NotePlace
 }
 

@@ -150,8 +150,8 @@ func TestNoteKeepsPositionsAndPlace(t *testing.T) {
 	}
 }
 
-// The mark is on disk before any later record, also after an earlier doubt has ended. Afterwards
-// the log goes on above the sequences that it has lost.
+// The mark is on disk before any later record, also after an earlier doubt has ended. Skipped
+// sequences are no hole.
 func TestRolledBackOutlastsRestarts(t *testing.T) {
 	x := newOnFiles(t)
 	x.EndDoubt()
@@ -167,19 +167,19 @@ func TestRolledBackOutlastsRestarts(t *testing.T) {
 		}
 	}
 	x.Log = x.restart().Log()
+	next := x.Skip(1 << 40)
 	x.accept(0, batchOf(0), 0)
 	x.pass(1e9)
 	if err := x.restart().Doubt(); err != ErrRolledBack {
 		t.Fatal("after a restart the doubt is ", err)
 	}
-	x.SkipTo(1 << 40)
 	x.EndDoubt()
 	x.accept(1, batchOf(1), 0)
 	x.pass(1e9)
 	r := x.restart()
 	votes := 0
 	x.must(r.ReplayOwn(func(*paxos.Record) error { votes++; return nil }))
-	if r.Doubt() != nil || r.Lost() != nil || r.Log().Newest() != 1<<40 || votes < 2 {
+	if r.Doubt() != nil || r.Lost() != nil || r.Log().Newest() <= max(next, 1<<40) || votes < 2 {
 		t.Errorf("doubt %v, lost %v, position %d, %d records", r.Doubt(), r.Lost(),
 			r.Log().Newest(), votes)
 	}

@@ -18,7 +18,7 @@ func New(s Store, c Config, state paxos.LogState) (*Log, error) {
 		return nil, err
 	}
 	l := newLog(s, c, c.Draw())
-	l.next = header{log: l.id, identity: c.Identity, sequence: 1, version: version,
+	l.next = header{log: l.id, identity: c.Identity, sequence: c.After + 1, version: version,
 		state: state}
 	if err := l.create(s, nil, uint32(slices.Max(append(made, 2)))); err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func (r *Recovery) Reset(state paxos.LogState) (*Log, error) {
 	l.asked.pause.Store(r.lost != nil && len(r.unusable) > 0)
 	// A group commit that cannot be read now may come back, and must not pass for a later one.
 	last := r.lastSegment()
-	unseen := uint64(last) * uint64(r.cfg.Segment/BlockSize)
+	unseen := uint64(last)*uint64(r.cfg.Segment/BlockSize) + MaxSkip
 	l.next = header{log: l.id, identity: r.cfg.Identity, version: version2, state: state,
 		sequence: max(r.latest.sequence, r.reached()) + unseen + 1, saved: r.Saved()}
 	if err := l.create(r.store, r.made, last); err != nil {

@@ -118,9 +118,6 @@ func (l *Log) load() (appended uint64, frees bool) {
 	superseded := l.input.superseded.Load()
 	l.stall()
 	appended = l.input.appended.Load()
-	if l.next.version == version2 {
-		l.next.sequence = max(l.next.sequence, l.input.skipTo.Load())
-	}
 	l.stall()
 	l.next.state.Low = paxos.Instance(l.input.lowest.Load())
 	l.stall()

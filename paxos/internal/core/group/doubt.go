@@ -9,36 +9,23 @@ import (
 // Doubt is the wait of a quorum that needs an acceptor whose WAL may lack its last votes. It has no
 // timeout. PROTOCOL.md, "A doubtful log".
 type Doubt struct {
-	Doubtful   wire.NodeSet // the acceptors that have answered with FlagDoubt
-	RolledBack wire.NodeSet // those of them that have also set FlagRolledBack
-	Missing    wire.NodeSet // the voters that the quorum waits for; 0: it does not wait
+	Doubtful wire.NodeSet // the acceptors that have answered with FlagDoubt
+	Missing  wire.NodeSet // the voters that the quorum waits for; 0: it does not wait
 }
 
 // MayHide reports whether a value that was chosen at or above an instance may have escaped the
 // answers (E2). That takes a quorum of missing voters and one doubtful voter, since two disks are
-// assumed not to spoil the same write. A voter that was rolled back counts as missing (W6). If all
-// have answered, there is nobody to wait for.
+// assumed not to spoil the same write. If all have answered, there is nobody to wait for.
 func (s *Voters) MayHide(from wire.Instance, d Doubt) bool {
 	hides := func(voters wire.NodeSet) bool {
-		unknown := ((d.Missing | d.RolledBack) & voters).Len()
-		if d.Doubtful&^d.RolledBack&voters != 0 {
-			unknown++
-		}
-		return d.Doubtful&voters != 0 && d.Missing&voters != 0 &&
-			unknown >= wire.Quorum(voters.Len())
+		missing := (d.Missing & voters).Len()
+		return d.Doubtful&voters != 0 && missing > 0 && missing+1 >= wire.Quorum(voters.Len())
 	}
 	return hides(s.NodesNow) || hides(s.Nodes(from))
 }
 
 // Warning says what a role waits for, and how an operator ends that.
 func (d *Doubt) Warning() string {
-	if d.RolledBack != 0 {
-		return fmt.Sprintf("waits for the acceptors %v, since the logs of the acceptors %v are "+
-			"older than other nodes have recorded, as after a restore: start the nodes %[1]v with "+
-			"their disks. If those are lost for good, `wirepaxos admin trust-log` on the nodes "+
-			"%[3]v accepts the loss of the later writes", list(d.Missing), list(d.RolledBack),
-			list(d.Doubtful))
-	}
 	return fmt.Sprintf("waits for the acceptors %v, since the last write of the acceptors "+
 		"%v is torn or damaged, and may have been answered: start the nodes %[1]v with their "+
 		"disks. If those are lost for good, `wirepaxos admin trust-log` on the nodes %[2]v "+

@@ -61,6 +61,9 @@ func (s *ackedPositions) without(asker wire.Incarnation) WALPosition {
 // from a later incarnation.
 func (v *Ledger) Admit(k int, m *wire.Message, restarted *uint64) bool {
 	if v.Durable {
+		if wire.IsRolledBack(m) {
+			return false
+		}
 		// A message without a position did not wait for the disk.
 		if wire.WALPosition(m) != 0 {
 			w := WALPosition{m.FromSeat, wire.WALPosition(m)}
@@ -93,6 +96,9 @@ func (v *Ledger) Answer(k int, m *wire.Message, out *outbox.Outbox) {
 		if m.Flags&wire.FlagRecorded != 0 && recorded.IsAfter(heard) {
 			heard = recorded
 			w.Flags |= wire.FlagRecorded
+		}
+		if v.Recorded.hasDiverged(m) {
+			w.Flags |= wire.FlagDiverged
 		}
 		w.Generation = uint32(heard.JoinEpoch)
 		wire.SetWALPosition(w, heard.Sequence)

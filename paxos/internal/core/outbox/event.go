@@ -324,6 +324,11 @@ func RollbackText(by wire.NodeID) string {
 		"from a backup. It rejoins automatically; a majority must stay up until then", by)
 }
 
+// RestoreAdvice is the advice for a node whose log ends before a recorded position.
+const RestoreAdvice = "such a node rejoins by itself once a majority of intact nodes runs. If " +
+	"a majority was restored or lost, the cluster waits for `wirepaxos cluster recover`: see " +
+	`"A node that is refused" in the runbook`
+
 // ForgottenText says what to do when a quorum has forgotten what a learner delivered.
 func ForgottenText(learner wire.NodeID, i wire.Instance) string {
 	return fmt.Sprintf("learner %d has delivered everything below instance %d, and a quorum of the "+

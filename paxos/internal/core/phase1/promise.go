@@ -22,10 +22,9 @@ type promise struct {
 	done  bool          // all pages have arrived
 	doubt bool          // a page had FlagDoubt
 
-	rolledBack bool // it had FlagRolledBack too
-	keeps      bool // the acceptor has answered a heartbeat, so it keeps the replicated clock
-	early      [maxExtraPrepares + 1]pageRange
-	n          int // length of early
+	keeps bool // the acceptor has answered a heartbeat, so it keeps the replicated clock
+	early [maxExtraPrepares + 1]pageRange
+	n     int // length of early
 
 	high   wire.Instance    // nothing is accepted at or above; valid once done
 	leader wire.Ballot      // the last leader that the acceptor has answered
@@ -162,7 +161,6 @@ func (rc *Recovery) TakePage(now wire.Time, k int, m *wire.Message,
 		return false, false, true
 	}
 	r.doubt, r.start = doubts, m.FromIncarnation
-	r.rolledBack = doubts && (r.rolledBack || m.Flags&wire.FlagRolledBack != 0)
 	if r.done || m.Until < r.next {
 		return false, false, true
 	}

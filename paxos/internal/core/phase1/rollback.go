@@ -48,16 +48,15 @@ func (rc *Recovery) Remembers(out *outbox.Outbox) bool {
 // that has lost its votes: going on without them is an operator's decision.
 func (rc *Recovery) AwaitsVoters(now wire.Time) bool {
 	g, low := rc.group, rc.group.Open(rc.window.Low())
-	var promised, refusing, doubtful, rolledBack wire.NodeSet
+	var promised, refusing, doubtful wire.NodeSet
 	for k, id := range g.Acceptors {
 		r, a := &rc.promises[k], &rc.acceptors.Of[k]
 		promised = wire.With(promised, id, r.done)
 		refusing = wire.With(refusing, id, a.Incarnation != 0 && a.JoinEpoch == 0)
 		doubtful = wire.With(doubtful, id, r.done && r.doubt)
-		rolledBack = wire.With(rolledBack, id, r.done && r.rolledBack)
 	}
 	missing := g.NodesFrom(low) &^ promised // also a voter that the roster lacks (G9)
-	rc.Doubt = group.Doubt{Doubtful: doubtful, RolledBack: rolledBack, Missing: missing}
+	rc.Doubt = group.Doubt{Doubtful: doubtful, Missing: missing}
 	if g.MayHide(low, rc.Doubt) && !rc.isWitness() {
 		rc.Restart.Missing = 0
 		return true
@@ -67,11 +66,11 @@ func (rc *Recovery) AwaitsVoters(now wire.Time) bool {
 }
 
 // isWitness reports whether the proposer knows enough of the missing voters to end the wait for a
-// doubt (E5). A log that was rolled back may hide whole terms from it.
+// doubt (E5).
 func (rc *Recovery) isWitness() bool {
 	rest := rc.Doubt
 	rest.Missing &^= rc.excused(rest.Missing)
-	return rest.RolledBack == 0 && !rc.group.MayHide(rc.window.Low(), rest)
+	return !rc.group.MayHide(rc.window.Low(), rest)
 }
 
 // YieldsTurn reports whether a wait for a doubt has lasted so long that another proposer should

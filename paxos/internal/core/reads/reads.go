@@ -28,7 +28,6 @@ type Index struct {
 	epoch      wire.Epoch                    // of the membership that was asked
 	joinEpochs [wire.MaxAcceptors]wire.Epoch // of the acceptors that answered; 0: no answer
 	doubtful   wire.NodeSet                  // those whose answer had FlagDoubt
-	rolledBack wire.NodeSet                  // likewise for FlagRolledBack
 	high       wire.Instance                 // the highest answer
 	due        wire.Time                     // when to ask again
 	wait       wire.Time                     // the next retry interval
@@ -105,7 +104,6 @@ func (r *Index) begin(now wire.Time, out *outbox.Outbox) {
 	r.early = !r.restart.Over()
 	r.unsure = false
 	r.doubtful = 0
-	r.rolledBack = 0
 	r.asking = true
 	r.wanted = false
 	r.epoch = r.group.Membership.Epoch
@@ -144,7 +142,6 @@ func (r *Index) Count(k int, m *wire.Message) {
 	r.joinEpochs[k] = max(r.joinEpochs[k], m.FromSeat)
 	r.restart.Note(m)
 	r.doubtful = wire.With(r.doubtful, m.From, m.Flags&wire.FlagDoubt != 0)
-	r.rolledBack = wire.With(r.rolledBack, m.From, m.Flags&wire.FlagRolledBack != 0)
 	if r.early && m.Flags&wire.FlagRestarted != 0 {
 		r.unsure = true
 	}
@@ -214,7 +211,7 @@ func (r *Index) awaitsVoters(now wire.Time) bool {
 		answered = wire.With(answered, id, r.joinEpochs[k] != 0)
 	}
 	missing := g.NodesFrom(r.window.Next()) &^ answered // also a voter that the roster lacks (G9)
-	doubt := group.Doubt{Doubtful: r.doubtful, RolledBack: r.rolledBack, Missing: missing}
+	doubt := group.Doubt{Doubtful: r.doubtful, Missing: missing}
 	return g.MayHide(r.window.Next(), doubt) ||
 		r.restart.Waits(now, 2*group.RestartWait(g.Lease), missing)
 }

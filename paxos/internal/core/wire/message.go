@@ -279,11 +279,18 @@ const FlagDoubt = FlagGap
 // "The disk lease".
 const FlagPing = FlagUpdate
 
-// The flags of a WAL that ends before a recorded position. PROTOCOL.md, W6.
+// The flags of the rollback check. PROTOCOL.md, W6 and D3.
 const (
-	FlagRecorded   = FlagValues // Recall: such an answer is welcome. Word: it is from the disk
-	FlagRolledBack = FlagAway   // Promise, ReadMark, with FlagDoubt: the WAL may lack any vote
+	FlagRecorded = FlagValues // Recall: such an answer is welcome. Word: it is from the disk
+	FlagDiverged = FlagGap    // Word: the asker's log has gone on without that position
 )
+
+// IsRolledBack reports whether m is a Promise or ReadMark in which an acceptor of release 0.11.0
+// says that its WAL ends before a recorded position. Such an answer does not count.
+func IsRolledBack(m *Message) bool {
+	const flags = FlagDoubt | FlagAway
+	return m.Flags&flags == flags && (m.Kind == KindPromise || m.Kind == KindReadMark)
+}
 
 // Message.Sequence and Message.Token mean different things in different kinds. Each meaning has an
 // accessor here, except the sequence of a client's value, which the field is named for.

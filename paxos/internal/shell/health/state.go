@@ -1,5 +1,7 @@
 package health
 
+import "wirepaxos/paxos/internal/core/outbox"
+
 // State is what is wrong with a member, if anything.
 type State uint8
 
@@ -30,6 +32,8 @@ const (
 	OtherKey                          // its frames fail authentication
 	OtherCluster                      // its frames are of another cluster
 	OtherFile                         // its frames have other settings
+	OlderLog                          // its log ends before a vote that was heard here
+	OtherLog                          // its log lacks such a vote, and has gone on without it
 )
 
 // isAbsent reports whether a member takes no part in the cluster now.
@@ -86,6 +90,11 @@ var texts = [...]struct {
 	OtherKey:     {name: "other key"},
 	OtherCluster: {name: "other cluster"},
 	OtherFile:    {name: "other settings"},
+	OlderLog: {"older log", "has an older log than this node has heard of, as after a restore",
+		"have older logs than this node has heard of, as after a restore", outbox.RestoreAdvice, false},
+	OtherLog: {"other log", "runs as a copy that has voted without its earlier votes",
+		"run as copies that have voted without their earlier votes", "this node ignores a copy. " +
+			`Stop it, and start the original: see "A node that is refused" in the runbook`, false},
 }
 
 // The advice for members that are down: in general, without a quorum, and for new ones.

@@ -191,7 +191,7 @@ func (v *view) outage() (text string, final bool) {
 			askThere), false
 	case v.quorum && v.leader == 0 && doubtful != 0 && v.working(v.voters) != v.voters:
 		return fmt.Sprintf("a quorum runs, but waits for one more voter, since the log of node "+
-			"%d is torn or was restored, and may lack answered writes: start a missing voter with "+
+			"%d has a damaged end, and may lack an answered write: start a missing voter with "+
 			"its disk. If those disks are lost for good, "+
 			`see "A doubtful last write" in the runbook`, doubtful.Least()), true
 	}

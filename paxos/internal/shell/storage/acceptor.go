@@ -34,12 +34,15 @@ func (d *AcceptorLog) BeforeStep(a *paxos.Acceptor, out *paxos.Outbox) {
 // AfterStep appends the records of a step, and holds out.After until they are synced. It reports
 // false if nothing waits for the disk: the caller then sends out.After at once.
 func (d *AcceptorLog) AfterStep(a *paxos.Acceptor, out *paxos.Outbox) (held bool) {
-	d.followRollback(a)
+	if a.IsBehind() && d.Doubt != wal.ErrRolledBack { // W6
+		d.WAL.MarkRolledBack()
+		d.Doubt, d.dirty = wal.ErrRolledBack, true
+	}
 	d.append(out.Log, a.Low())
 	if len(out.Log) > 0 {
 		d.position = d.WAL.Appended()
 	}
-	if d.Doubt != nil && !a.Doubts() {
+	if d.Doubt != nil && !a.Doubts() && !a.IsBehind() {
 		d.WAL.EndDoubt()
 		d.Doubt, d.dirty = nil, true
 	}
@@ -56,18 +59,6 @@ func (d *AcceptorLog) AfterStep(a *paxos.Acceptor, out *paxos.Outbox) (held bool
 	}
 	d.Held.Hold(out.After, d.position)
 	return true
-}
-
-// followRollback tells the log when the acceptor has found it rolled back, and when that doubt has
-// ended (W6).
-func (d *AcceptorLog) followRollback(a *paxos.Acceptor) {
-	switch marked := d.Doubt == wal.ErrRolledBack; {
-	case a.DoubtsAll() && !marked:
-		d.WAL.MarkRolledBack()
-		d.Doubt, d.dirty = wal.ErrRolledBack, true
-	case marked && !a.DoubtsAll():
-		d.WAL.SkipTo(a.NextSequence())
-	}
 }
 
 // Excuse tells the leader at once that the answer to its heartbeat waits for a slow write. Another

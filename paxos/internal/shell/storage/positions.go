@@ -13,6 +13,7 @@ import (
 const positionsDelayNs = wal.NoteDelayNs / 2
 
 const _ = uint(wal.MaxPositionBytes - group.MaxPositionBytes) // they fit into the note
+const _ = uint64(wal.MaxSkip - group.MaxSkip)
 
 // positionKeeper keeps the acknowledged WAL positions that a node has heard in the note of its log
 // (PROTOCOL.md, W6).
@@ -29,6 +30,15 @@ func (l *NodeLog) KeepPositions(p *group.Positions) {
 	if l.found != nil {
 		p.Decode(l.found.Positions())
 	}
+}
+
+// SkipPositions makes this run of the acceptor use positions that no copy of its log does, and
+// writes the note at once (D1). Call it after KeepPositions, and before the writer runs.
+func (l *NodeLog) SkipPositions() {
+	next := l.WAL.Skip(group.SkipLength(l.Config.Draw()))
+	l.keeper.positions.Own.Add(l.WAL.Newest(), next)
+	l.NotePositions()
+	l.WAL.Probe()
 }
 
 // PollPositions passes the positions to the log if that is due. The loop calls it in each cycle.

@@ -4,26 +4,34 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/group"
 	"wirepaxos/paxos/internal/core/wire"
 )
 
-// The doubt about a rollback is on disk while it lasts. Afterwards the log is past the position
-// that a peer has recorded, so that no later start doubts again.
-func TestRolledBackLogPassesTheRecordedPosition(t *testing.T) {
-	const recorded = 1 << 40
+// A restart does not forget that the log is behind a recorded position.
+func TestRolledBackLogIsMarked(t *testing.T) {
 	dir := t.TempDir()
 	x := newTenant(t, dir, 1)
 	x.Recall(x.log.WAL.Newest(), 1e7)
 	word := paxos.Message{Kind: wire.KindWord, From: 2, Generation: 1, Flags: wire.FlagRecorded}
-	wire.SetWALPosition(&word, recorded)
+	wire.SetWALPosition(&word, 1<<40)
 	x.step(word)
-	if !newTenant(t, dir, 1).log.NodeLog.found.RolledBack() {
-		t.Fatal("a restart forgets the rollback")
-	}
-	x.Trust()
 	x.pass(1e9)
-	next := newTenant(t, dir, 1).log
-	if err := next.NodeLog.found.Doubt(); err != nil || next.WAL.Newest() <= recorded {
-		t.Errorf("the log ends at %d, with the doubt %v", next.WAL.Newest(), err)
+	if !newTenant(t, dir, 1).log.NodeLog.found.RolledBack() {
+		t.Error("a restart forgets the rollback")
+	}
+}
+
+// The note has the skipped positions without the usual delay, so a crash does not lose them.
+func TestSkippedPositionsAreNotedAtOnce(t *testing.T) {
+	dir := t.TempDir()
+	x := newTenant(t, dir, 1)
+	x.log.NodeLog.KeepPositions(new(group.Positions))
+	x.log.NodeLog.SkipPositions()
+	x.step()
+	var found group.Positions
+	newTenant(t, dir, 1).log.NodeLog.KeepPositions(&found)
+	if last := found.Own.Last(1<<60, group.MinSkip); last != 0 {
+		t.Errorf("the log seems to have position %d", last)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/group"
 	"wirepaxos/paxos/internal/core/link"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/bootstrap"
@@ -65,7 +66,7 @@ func newPeer1(t *testing.T, founders uint16, keys seal.Keys, fenced bool) *peer1
 		Start: func(w *wal.Work) { _ = w.Do() }, Voters: func() int { return int(founders) },
 		Net: transport.New(transport.Config{File: f, Nodes: []uint16{1}, Ways: ways, Keys: keys,
 			Ports: []dataplane.Port{p.port}, MTU: fakeport.MTU, Links: new(link.Table),
-			Counters: new(control.Counters), Draw: draw})}
+			Counters: new(control.Counters), Draw: draw, Logs: new(noLogs)})}
 	if fenced {
 		c.Fence = bootstrap.NewFence(p.own, draw)
 	}
@@ -307,3 +308,10 @@ func TestFollowsATranslatedPort(t *testing.T) {
 		}
 	}
 }
+
+// noLogs is the transport.Logs of a node that has heard no vote.
+type noLogs struct{ heard group.Positions }
+
+func (l *noLogs) Witness(paxos.NodeID) *group.Positions  { return &l.heard }
+func (l *noLogs) Prove(paxos.NodeID, uint64) group.Proof { return group.Proof{} }
+func (l *noLogs) Asked(paxos.NodeID, bool)               {}

@@ -116,7 +116,9 @@ func (t *Transport) handlePathAnswer(m *paxos.Message) {
 		return
 	}
 	if m.Flags&flagNotice != 0 {
-		t.handleNotice(m.Data)
+		if !t.rx.isSuspect {
+			t.handleNotice(m.Data)
+		}
 		return
 	}
 	c := &p.candidate
@@ -188,7 +190,7 @@ func (t *Transport) addStanding(response *paxos.Message) {
 // responseIn returns the token of a Path, and the standing if it is a response.
 func responseIn(m *paxos.Message) (token uint64, s Standing) {
 	token = wire.PathProbe(m)
-	if m.Flags&(wire.FlagLast|flagNotice) == wire.FlagLast {
+	if m.Flags&(wire.FlagLast|flagNotice|flagDescent) == wire.FlagLast {
 		s = decodeStanding(m.Data)
 	}
 	if s.Yielded {

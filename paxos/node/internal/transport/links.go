@@ -32,6 +32,7 @@ type linkSet struct {
 
 	response paxos.Message      // to a challenge; a field, so that it does not escape to the heap
 	standing [standingSize]byte // its data
+	descent  [proofSize]byte    // the data of a question or a proof
 	notice   [noticeSize]byte
 }
 
@@ -92,6 +93,7 @@ func (t *Transport) restartLink(h *paxos.FrameHeader) {
 		blocked := p.Budget() <= 0
 		p.Restart(uint64(h.Incarnation))
 		p.yielded = false
+		p.refused = false
 		p.setFragmenting(true) // until its first acknowledgement, frames may exceed the path MTU
 		t.links.resumeIfFree(p, blocked)
 	}

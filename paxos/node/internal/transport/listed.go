@@ -71,7 +71,10 @@ func (t *Transport) IsUnheard(id paxos.NodeID, now paxos.Time) bool {
 	return p != nil && t.isUnheard(p, now)
 }
 
-func (p *peer) isMissing() bool { return p.Silent || p.yielded || !p.isReachable() }
+func (p *peer) isMissing() bool { return p.Silent || p.givesWay() || !p.isReachable() }
+
+// givesWay reports whether the process at the peer's address counts as silent although it answers.
+func (p *peer) givesWay() bool { return p.yielded || p.refused }
 
 func (t *Transport) setListed(p *peer, a dataplane.Addr, now paxos.Time) {
 	p.listed, p.roamed = a, a != p.addr()
@@ -85,7 +88,7 @@ func (t *Transport) isUnheard(p *peer, now paxos.Time) bool {
 	if !p.Doubted() {
 		heardAt += election.IdlePause(t.leaderTimeout)
 	}
-	return p.yielded || now-heardAt >= t.leaderTimeout
+	return p.givesWay() || now-heardAt >= t.leaderTimeout
 }
 
 // returnToListed moves a peer back to its listed address, unless it or that address's owner

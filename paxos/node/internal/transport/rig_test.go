@@ -135,7 +135,8 @@ func configOf(f *cluster.File, e cluster.Endpoint) Config {
 		Draw: rand.New(rand.NewPCG(1, 2)).Uint64, QueueBytes: 1 << 20, Links: new(link.Table),
 		Counters: new(control.Counters), Notice: func(paxos.Event) {}, Resume: func() {},
 		Superseded: func() {}, Standing: func() Standing { return Standing{} },
-		Duplicate: func(Duplicate) {}, Resumed: func(paxos.NodeID, paxos.Time) {}}
+		Duplicate: func(Duplicate) {}, Resumed: func(paxos.NodeID, paxos.Time) {},
+		Logs: new(fakeLogs)}
 	for _, n := range e.Nodes {
 		c.Nodes = append(c.Nodes, n.ID)
 	}

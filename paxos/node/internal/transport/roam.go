@@ -41,6 +41,7 @@ type roaming struct {
 	duplicate   dataplane.Addr // of a second process that responds with the same node id
 	duplicateAt paxos.Time
 	yielded     bool // the process at its address has yielded to another one
+	refused     bool // that process lacks a vote: see descent.go
 }
 
 // candidate is a new source address of a peer that is being validated.
@@ -113,6 +114,7 @@ func (t *Transport) handleCandidate(p *peer, from dataplane.Addr, owner *peer,
 		token, standing := responseIn(&m)
 		switch {
 		case drop != paxos.DropNone || m.Kind != wire.KindPath || token < paths.Challenge:
+		case m.Flags&flagDescent != 0: // it must not displace the response that is owed
 		case m.Flags&wire.FlagLast == 0:
 			c.owed = t.answerChallenge(&m)
 		case c.older && m.Flags&flagOlder == 0: // it has not repeated its rollback check
@@ -296,6 +298,7 @@ func (t *Transport) move(p *peer, to dataplane.Addr) {
 		}
 		p.builder.port.roamer.SetPeerAddr(p.builder.peer, to)
 		p.yielded = false
+		p.refused = false
 	}
 	if p.duplicate == to { // the other one has left
 		p.duplicate = dataplane.Addr{}

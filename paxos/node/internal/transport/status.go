@@ -7,6 +7,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/group"
 	"wirepaxos/paxos/internal/shell/health"
 )
 
@@ -49,6 +50,7 @@ func (t *Transport) peerStatus(p *peer, now paxos.Time) control.PeerStatus {
 	if p.hasDuplicate(now) {
 		s.Duplicate, s.SecondAddress = true, p.duplicate.String()
 	}
+	s.Refused = p.refused && !p.Silent
 	s.OtherKey = p.hasOtherKey(now) && !p.isForeign(now)
 	if p.isForeign(now) {
 		s.Foreign, s.Cluster = true, fmt.Sprintf("0x%016x", uint64(p.foreign.cluster))
@@ -114,6 +116,12 @@ func (t *Transport) Contact(id paxos.NodeID, emptyFor paxos.Time) health.Contact
 	}
 	if s.differs {
 		c.Obstacle = health.OtherFile
+	}
+	switch t.verdictOn(id) {
+	case group.Behind:
+		c.Obstacle, c.Frames = health.OlderLog, 0
+	case group.Diverged:
+		c.Obstacle, c.Frames = health.OtherLog, 0
 	}
 	p := t.routes[id].link
 	if p == nil {

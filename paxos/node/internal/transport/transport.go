@@ -50,6 +50,8 @@ type Config struct {
 	Links    *link.Table
 	Counters *control.Counters
 
+	Logs Logs
+
 	// These run on the loop and must not block.
 	Notice     func(e paxos.Event) // gets events for operators
 	Resume     func()              // a link that was blocked can send again
@@ -95,6 +97,8 @@ type Transport struct {
 	roles  [paxos.MaxNodes]cluster.Roles
 	epochs [paxos.MaxNodes]paxos.Epoch // the join epoch that its frames name
 	routes [paxos.MaxNodes]route
+
+	descents [paxos.MaxNodes]descent
 
 	// By process; multicastStream is the stream to the multicast address.
 	streams [paxos.MaxNodes]stream

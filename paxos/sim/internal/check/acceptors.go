@@ -150,7 +150,7 @@ func (c *acceptors) onSent(a *Actor, m *paxos.Message) {
 	if a.Role != cluster.Acceptor {
 		return
 	}
-	if m.Kind == wire.KindPreempted && !a.RolledBack &&
+	if m.Kind == wire.KindPreempted &&
 		(m.Promised < m.Ballot || m.Promised == m.Ballot && !c.reused[m.Ballot]) {
 		c.suite.Fail("preempted", "%v refuses ballot %v because it promised %v, which is no higher",
 			a, m.Ballot, m.Promised)

@@ -46,7 +46,6 @@ type Actor struct {
 	Seat        paxos.Epoch // an acceptor's join epoch after its last step; 0: no vote
 	Epoch       paxos.Epoch // of the membership that the acceptor knew after that step
 	Asks        bool        // the acceptor ignored that step's messages: see paxos.Acceptor.Asks
-	RolledBack  bool        // see paxos.Acceptor.DoubtsAll
 	Start       int         // how many starts of this node came before
 	Level       paxos.Level // feature level of a learner's program
 	DiskLost    bool        // since the start before

@@ -123,7 +123,8 @@ func (p *Process) lists(member int) bool {
 }
 
 // judgeStale says why a process that lacks votes takes the history outside the promise, or "". It
-// is harmless if the voters stay with the original, or if one of them knows what it lacks.
+// is harmless if each voter stays with the original or refuses it, or if one of them can tell it
+// what it lacks.
 func (m *Model) judgeStale(p *Process) string {
 	o := m.original(p.Member)
 	isHeard, isKnown := false, false
@@ -131,7 +132,7 @@ func (m *Model) judgeStale(p *Process) string {
 		if !q.hasVotes() || m.isStale(q) || !m.mayHear(q, p) || areTogether(q, o) {
 			continue
 		}
-		isHeard = true
+		isHeard = isHeard || !m.refuses(q, p)
 		isKnown = isKnown || (q.remembers(p) && areTogether(q, p))
 	}
 	switch {
@@ -144,11 +145,11 @@ func (m *Model) judgeStale(p *Process) string {
 }
 
 // judgeApart is judgeStale for one of the copies of a majority. It is harmless while all that could
-// hear it stay with its original.
+// hear it stay with its original, or refuse it.
 func (m *Model) judgeApart(p *Process) string {
 	o := m.original(p.Member)
 	for _, q := range m.processes {
-		if q.isApart() || q.isNoticed() || !m.mayHear(q, p) {
+		if q.isApart() || q.isNoticed() || !m.mayHear(q, p) || m.refuses(q, p) {
 			continue
 		}
 		mayJoinCopies := q.knows[p.Machine] && !m.IsValid(q.Directory)

@@ -1,6 +1,9 @@
 package guarantee
 
-import "maps"
+import (
+	"maps"
+	"slices"
+)
 
 // What a disk remembers of the votes of its own member, and of the others.
 
@@ -33,6 +36,12 @@ func (p *Process) record(now int64) {
 // remembers reports whether q knows of a vote that p lacks, from this run or from its disk.
 func (q *Process) remembers(p *Process) bool {
 	return max(q.heard[p.Member], q.Directory.recorded[p.Member]) > p.Directory.vote
+}
+
+// refuses reports whether q has a member's valid directory, and evidence against p. It has none
+// against a process without a vote, or under another join epoch.
+func (m *Model) refuses(q, p *Process) bool {
+	return m.IsValid(q.Directory) && slices.Contains(m.voters, p.Directory.Voter) && q.remembers(p)
 }
 
 // LoseEnd records that a directory has zeros in place of its last writes, and that its last vote

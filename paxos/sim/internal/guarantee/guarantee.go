@@ -102,7 +102,7 @@ const (
 	LostMajority   = "a majority has lost its disks"
 	UnseenRestore  = "a backup runs, and no node that it reaches remembers the later votes"
 	SplitCopies    = "two copies of a directory run, and a member may follow either"
-	CopiedMajority = "copies of a majority reach the cluster while it is not whole"
+	CopiedMajority = "copies of a majority reach a node that remembers no vote that they lack"
 )
 
 // Start records that a process has started.
@@ -135,25 +135,13 @@ func (m *Model) Voted(p *Process) {
 	if d == nil || d.Apart {
 		return
 	}
-	m.addVote(d.Voter)
-	d.vote, d.twin = m.votes, false
-	d.lostEnd = false
-}
-
-// VotedInDoubt records a vote of a process that knows that it lacks earlier ones. That does not
-// make its directory valid, but all other directories of the voter lack this vote.
-func (m *Model) VotedInDoubt(p *Process) {
-	if d := p.Directory; d != nil && !d.Apart {
-		m.addVote(d.Voter)
-	}
-}
-
-func (m *Model) addVote(v Voter) {
 	if m.newest == nil {
 		m.newest = map[Voter]int{}
 	}
 	m.votes++
-	m.newest[v] = m.votes
+	m.newest[d.Voter] = m.votes
+	d.vote, d.twin = m.votes, false
+	d.lostEnd = false
 }
 
 // Heard records that a process has received the last promise or vote of another.

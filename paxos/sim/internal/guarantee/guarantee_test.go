@@ -105,6 +105,12 @@ func TestWhereThePromiseEnds(t *testing.T) {
 			s.pass(noticeNs)
 			s.End(s.p[2])
 		}, CopiedMajority},
+		"copies of a majority that a witness refuses": {func(s *site, old2, old3 *Directory) {
+			s.End(s.p[2])
+			s.End(s.p[3])
+			s.start(4, old2)
+			s.start(5, old3)
+		}, ""},
 	} {
 		s := newSite()
 		old2, old3 := s.backup(2), s.backup(3)
@@ -175,21 +181,6 @@ func TestWitnessMustGetTheFramesOfTheCopy(t *testing.T) {
 	}
 }
 
-func TestVoteInDoubtLeavesNoDirectoryValid(t *testing.T) {
-	s := newSite()
-	old := s.backup(3)
-	s.write()
-	s.End(s.p[3])
-	restored := s.start(4, old)
-	s.VotedInDoubt(restored)
-	if s.IsValid(old) || s.IsValid(s.p[3].Directory) {
-		t.Error("a directory that lacks a vote is valid")
-	}
-	if s.Voted(restored); !s.IsValid(old) {
-		t.Error("the backup is not valid after its doubt")
-	}
-}
-
 func TestValidDirectoryHasTheNewestVotes(t *testing.T) {
 	s := newSite()
 	backup, own := s.backup(3), s.p[3].Directory
@@ -227,15 +218,11 @@ func TestWhoMustServe(t *testing.T) {
 			s.End(s.p[1])
 			s.p[2].Impaired = true
 		}, 0},
-		"an empty process beside voters that have met": {func(s *site) {
-			s.Heard(s.p[2], s.p[3])
-			startEmpty(s)
-		}, 3},
 		"an empty process beside a voter that restarts": {func(s *site) {
 			startEmpty(s)
 			s.End(s.p[3])
 			s.start(3, s.p[3].Directory)
-		}, 2},
+		}, 3},
 		"the death of the leader in a change": {func(s *site) { readmit(s, 2) }, 2},
 		"that of the only node that knows it": {func(s *site) { readmit(s, 1) }, 0},
 	} {

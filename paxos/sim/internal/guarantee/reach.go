@@ -23,10 +23,10 @@ func (m *Model) mayHear(p, q *Process) bool {
 	return m.linked(p, q) && (m.Keyed || p.knows[q.Machine])
 }
 
-// hasRival reports whether p could take another process than q for q's member, and one that counts.
-func (m *Model) hasRival(p, q *Process, counts func(*Process) bool) bool {
+// hasRival reports whether p could take another process than q for q's member.
+func (m *Model) hasRival(p, q *Process) bool {
 	return slices.ContainsFunc(m.processes, func(r *Process) bool {
-		return r != q && r.Member == q.Member && !r.isNoticed() && m.mayHear(p, r) && counts(r)
+		return r != q && r.Member == q.Member && !r.isNoticed() && m.mayHear(p, r)
 	})
 }
 
@@ -49,7 +49,7 @@ func (m *Model) settle(now int64) {
 				delete(p.met, q)
 			case p.settled[q] || !m.finds(p, q) || !m.finds(q, p):
 			case !p.hasBegun() || !q.hasBegun():
-			case p.isNew && !q.isNew, !m.hasRival(p, q, func(*Process) bool { return true }):
+			case p.isNew && !q.isNew, !m.hasRival(p, q):
 				p.settled[q] = true
 				p.awaited[q] = now + m.LeaveNs
 			}
@@ -120,36 +120,17 @@ func (p *Process) hasBegun() bool { return p.epoch != 0 }
 // areTogether reports whether two processes surely hear each other. Either may be nil.
 func areTogether(p, q *Process) bool { return p != nil && q != nil && p.settled[q] && q.settled[p] }
 
-// mustHear reports whether p has to hear q sooner or later. It need not in two cases, each a row of
-// "Faults that it does not survive". Without a key, q's name must lead to it even if they have met.
+// mustHear reports whether p has to hear q sooner or later, once no member runs twice. Without a
+// key, q's name must lead to it even if they have met.
 func (m *Model) mustHear(p, q *Process) bool {
-	if !m.linked(p, q) || m.mayBeHidden(p, q) || m.mayBeIgnored(q) {
-		return false
-	}
-	return m.finds(p, q) || (m.Keyed && hasMet(p, q))
+	return m.linked(p, q) && (m.finds(p, q) || (m.Keyed && hasMet(p, q)))
 }
 
 func hasMet(p, q *Process) bool { return areTogether(p, q) && p.met[q] }
 
-// mayBeIgnored reports whether a voter that has not met q may listen to a process without votes in
-// its place. If that voter leads, all miss q's vote.
-func (m *Model) mayBeIgnored(q *Process) bool {
-	return slices.ContainsFunc(m.processes, func(p *Process) bool {
-		return m.IsValid(p.Directory) && m.linked(p, q) && !hasMet(p, q) &&
-			m.hasRival(p, q, (*Process).needsPerson)
-	})
-}
-
 // needsPerson reports whether a second process of a member stays until an operator stops it: it was
 // started empty, or has lost its disk.
 func (p *Process) needsPerson() bool { return !p.hadVote || p.Directory == nil }
-
-// mayBeHidden reports whether q is not at its listed port, and a copy of it reaches p.
-func (m *Model) mayBeHidden(p, q *Process) bool {
-	return q.Hidden && slices.ContainsFunc(m.processes, func(r *Process) bool {
-		return r != q && r.Member == q.Member && r.hadVote && m.linked(p, r)
-	})
-}
 
 // Service is what is promised after a quiet period.
 type Service struct {
@@ -158,7 +139,7 @@ type Service struct {
 	IsAll    bool       // those are all voters that run with a sound disk
 }
 
-// Owed returns the service that is promised after a quiet period.
+// Owed returns the service that is promised after a quiet period, once no member runs twice.
 func (m *Model) Owed() (owed Service) {
 	var able []*Process
 	for _, v := range m.voters {

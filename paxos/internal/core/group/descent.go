@@ -1,0 +1,116 @@
+package group
+
+import (
+	"slices"
+
+	"wirepaxos/paxos/internal/core/wire"
+)
+
+// Each start of an acceptor skips a random number of WAL positions. So two copies of a log use
+// different positions once one of them has started, and a position identifies a vote in all copies.
+// PROTOCOL.md, "Descent".
+
+const (
+	// runBits is the number of low bits in which the positions of one run usually differ.
+	runBits = 32
+
+	// MinSkip and MaxSkip bound the positions that a start skips.
+	MinSkip = 1 << runBits
+	MaxSkip = 1 << 45
+
+	keptSkips = 16
+	keptRuns  = 8
+)
+
+// SkipLength returns the number of positions that a start skips, given random bits.
+func SkipLength(random uint64) uint64 { return MinSkip + random%(MaxSkip-MinSkip) }
+
+// skip says that a log has no position between after and before.
+type skip struct{ after, before uint64 }
+
+// Skips has the positions that the latest starts of a log have skipped, the newest first.
+type Skips struct{ list [keptSkips]skip }
+
+// Add notes a start that has found the log at end, and goes on at next. It forgets the starts that
+// have logged nothing, so a crash loop displaces no other.
+func (s *Skips) Add(end, next uint64) {
+	isUnused := func(k skip) bool { return k.before > end }
+	kept := slices.DeleteFunc(s.list[:], isUnused)
+	copy(s.list[1:], kept)
+	s.list[0] = skip{after: end, before: next}
+}
+
+// Last returns the last position at or below limit of a log that ends at end. The log contains a
+// position if Last returns that position.
+func (s *Skips) Last(end, limit uint64) uint64 {
+	for _, k := range s.list {
+		if k.after < limit && limit < k.before {
+			return min(end, k.after)
+		}
+	}
+	return min(end, limit)
+}
+
+// runs has the latest runs of an acceptor in which a node has heard it, the newest first. An entry
+// is the upper bits of a position plus one, or 0.
+type runs [keptRuns]uint32
+
+func runOf(position uint64) uint32 { return uint32(position>>runBits) + 1 }
+
+func (r *runs) add(position uint64) {
+	if run := runOf(position); run != r[0] {
+		copy(r[1:], r[:])
+		r[0] = run
+	}
+}
+
+// mayHave reports whether a position is of one of these runs, or older than all of them.
+func (r *runs) mayHave(position uint64) bool {
+	run := runOf(position)
+	isNotLater := func(heard uint32) bool { return heard != 0 && heard <= run }
+	return slices.Contains(r[:], run) || !slices.ContainsFunc(r[:], isNotLater)
+}
+
+// Descent is how the log of a process relates to the last vote that a node has heard in its name.
+type Descent uint8
+
+const (
+	Unknown  Descent = iota
+	Descends         // the log contains that vote
+	Behind           // it lacks the vote, and is an earlier state of the log that had it
+	Diverged         // it lacks the vote, and has others of which the node has heard nothing
+)
+
+// Proof is what a process says of its log when it is asked for a position.
+type Proof struct {
+	JoinEpoch wire.Epoch
+	Last      uint64 // its last position at or below the one that was asked for
+	End       uint64 // its last position
+}
+
+// Contains reports whether the log has a position, or needs none: it has no vote, or a later one.
+func (p Proof) Contains(w WALPosition) bool {
+	if p.JoinEpoch == w.JoinEpoch {
+		return p.Last == w.Sequence
+	}
+	return p.JoinEpoch == 0 || p.JoinEpoch > w.JoinEpoch
+}
+
+// Latest returns the last position that was heard of a node, and the incarnation that sent it.
+func (p *Positions) Latest(id wire.NodeID) (WALPosition, wire.Incarnation) {
+	return p.of[id].latest, p.of[id].by
+}
+
+// Judge decides on the proof that a process of a node has given for Latest (D2). If its log has
+// diverged, the answers to its rollback check say so from now on (D3).
+func (p *Positions) Judge(id wire.NodeID, start wire.Incarnation, proof Proof) Descent {
+	p.diverged[id] = 0
+	switch {
+	case proof.Contains(p.of[id].latest):
+		return Descends
+	case p.runs[id].mayHave(proof.End):
+		return Behind
+	}
+	p.diverged[id] = start
+	return Diverged
+}

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/group"
+)
+
+// localLogs gives the transport the evidence for its check of descent: PROTOCOL.md, "Descent".
+type localLogs struct{ n *Node }
+
+func (l localLogs) Witness(id paxos.NodeID) *group.Positions {
+	witness := &l.n.nodes[0].heard
+	for _, other := range l.n.nodes[1:] {
+		best, _ := witness.Latest(id)
+		if heard, _ := other.heard.Latest(id); heard.IsAfter(best) {
+			witness = &other.heard
+		}
+	}
+	return witness
+}
+
+func (l localLogs) Prove(id paxos.NodeID, sequence uint64) group.Proof {
+	for _, r := range l.n.roles.durableAcceptors {
+		if r.node == id {
+			end := r.durable.WAL.Newest()
+			last := r.owner.heard.Own.Last(end, sequence)
+			return group.Proof{JoinEpoch: r.Seat(), Last: last, End: end}
+		}
+	}
+	return group.Proof{}
+}
+
+// Asked repeats the health reports, which the peer has dropped so far. If the log lacks the
+// position, another process has voted in this one's name, so the rollback check is repeated.
+func (l localLogs) Asked(by paxos.NodeID, contains bool) {
+	n := l.n
+	if contains && n.reports != nil {
+		n.sendReports(paxos.SetOf(by), false)
+	}
+	if !contains && !n.roles.durableAcceptors[0].Asks() {
+		n.recallAgain()
+	}
+}
