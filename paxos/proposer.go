@@ -328,7 +328,7 @@ func (p *Proposer) tickLeading(now Time, news bool, out *Outbox) {
 		p.sendHeartbeats(now, out)
 	}
 	if p.recovery.Active() {
-		if p.followers.WaitsForLinks() {
+		if p.followers.WaitsForLinks() || p.heartbeats.WaitsForDisks(now) {
 			p.giveUp = now + p.group.RecoveryTimeout()
 		}
 		if now >= p.giveUp {
