@@ -68,6 +68,9 @@ func (p *Proposer) onPromise(now Time, m *Message, out *Outbox) {
 	}
 	if complete {
 		p.tryLead(now, out)
+		if p.phase == preparing {
+			p.recovery.AwaitSlowDisks(out)
+		}
 	} else if advanced { // a voter that came in time may finish a long promise
 		p.recovery.Restart.Extend(p.giveUp)
 	}

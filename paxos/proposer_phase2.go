@@ -172,10 +172,8 @@ func (p *Proposer) onRefused(now Time, m *Message, out *Outbox) {
 	if k < 0 {
 		return
 	}
-	if m.Reason == wire.ReasonNone { // its answer to a heartbeat waits for a slow disk
-		if m.Ballot == p.window.Ballot() && m.FromSeat == p.group.Current[k] && !p.wasStalled() {
-			p.heartbeats.NoteSlowDisk(now, k)
-		}
+	if m.Reason == wire.ReasonNone {
+		p.onSlowDisk(now, k, m)
 		return
 	}
 	p.Counters.Refused++
@@ -193,6 +191,20 @@ func (p *Proposer) onRefused(now Time, m *Message, out *Outbox) {
 		outbox.Emit(out,
 			Event{Kind: EventConflict, Node: m.From, Instance: m.Instance, Ballot: m.Ballot})
 	}
+}
+
+// onSlowDisk handles acceptor k's notice that its answer waits for a slow disk. A candidate keeps
+// its ballot meanwhile, since a new one would cost each acceptor another write.
+func (p *Proposer) onSlowDisk(now Time, k int, m *Message) {
+	if m.Ballot != p.window.Ballot() || m.FromSeat != p.group.Current[k] || p.wasStalled() {
+		return
+	}
+	if p.phase == preparing {
+		p.giveUp = now + p.election.Phase1Timeout()
+		p.recovery.NoteSlowDisk()
+		return
+	}
+	p.heartbeats.NoteSlowDisk(now, k)
 }
 
 // note records a message of acceptor k. If it has rejoined, its earlier promise is void.

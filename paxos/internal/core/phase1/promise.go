@@ -73,6 +73,7 @@ func (rc *Recovery) Start(now wire.Time, out *outbox.Outbox) {
 	rc.Fetches = 0
 	rc.Furthest.asked = rc.Furthest.Instance
 	rc.Restart.Missing, rc.began = 0, now
+	rc.slowDisks = false
 	for k := range rc.group.Acceptors {
 		rc.ResetPromise(k)
 		rc.askPromise(now, k, out)
@@ -122,7 +123,7 @@ func (rc *Recovery) askMore(now wire.Time, k int, out *outbox.Outbox) {
 
 // RetryPrepares asks again for the promise pages that are overdue.
 func (rc *Recovery) RetryPrepares(now wire.Time, out *outbox.Outbox) {
-	paging := rc.Restart.Missing|rc.Doubt.Missing != 0
+	paging := rc.slowDisks || rc.Restart.Missing|rc.Doubt.Missing != 0
 	for k, id := range rc.group.Acceptors {
 		r := &rc.promises[k]
 		partial := !r.done && r.next > rc.from
@@ -147,6 +148,17 @@ func (rc *Recovery) keepPromised(out *outbox.Outbox) {
 			m.Instance = r.next
 			m.Epoch = rc.group.Membership.Epoch
 		}
+	}
+}
+
+// NoteSlowDisk records that a promise waits for a slow disk. That makes this phase 1 a long one.
+func (rc *Recovery) NoteSlowDisk() { rc.slowDisks = true }
+
+// AwaitSlowDisks calls keepPromised at once if disks are slow: rivals are in their pre-votes then,
+// and could win before the next retry. Call it when a promise is complete and phase 1 goes on.
+func (rc *Recovery) AwaitSlowDisks(out *outbox.Outbox) {
+	if rc.slowDisks {
+		rc.keepPromised(out)
 	}
 }
 

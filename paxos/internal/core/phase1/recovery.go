@@ -31,6 +31,8 @@ type Recovery struct {
 	Fetches  int           // frames of requested values that have not arrived
 	Stored   ring.Reassembler
 
+	slowDisks bool // a promise for this ballot has waited for a slow disk
+
 	// Covered is the first instance for which the leader has the promises of a quorum. It is above
 	// the low watermark if phase 1 did without the old voters (M9).
 	Covered wire.Instance

@@ -61,18 +61,25 @@ func (d *AcceptorLog) AfterStep(a *paxos.Acceptor, out *paxos.Outbox) (held bool
 	return true
 }
 
-// Excuse tells the leader at once that the answer to its heartbeat waits for a slow write. Another
-// leader would need the same disks, so they are no reason for an election. Call it before
-// AfterStep.
+// Excuse tells a proposer at once that its promise, or the answer to its heartbeat, waits for a
+// slow write. Another ballot would need the same disks, so they are no reason for an election. Call
+// it before AfterStep.
 func (d *AcceptorLog) Excuse(now paxos.Time, out *paxos.Outbox) {
 	if waited := d.stalledFor(now); waited < d.SlowAfter || waited >= d.HungAfter {
 		return
 	}
+	var promised paxos.Ballot
 	for i := range out.After {
-		if heard := &out.After[i]; heard.Kind == wire.KindHeard {
-			m := out.Send(wire.KindRefused, heard.To) // with ReasonNone
-			m.Ballot = heard.Ballot
-			wire.SetAcceptorIdentity(m, wire.AcceptorIdentity(heard))
+		switch held := &out.After[i]; held.Kind {
+		case wire.KindHeard:
+			m := out.Send(wire.KindRefused, held.To) // with ReasonNone
+			m.Ballot = held.Ballot
+			wire.SetAcceptorIdentity(m, wire.AcceptorIdentity(held))
+		case wire.KindPromise:
+			if held.Ballot != promised { // once for all pages
+				promised = held.Ballot
+				out.Send(wire.KindRefused, held.To).Ballot = promised
+			}
 		}
 	}
 }
@@ -86,6 +93,7 @@ func (d *AcceptorLog) CanRelease() bool {
 func (d *AcceptorLog) Release() []paxos.Message {
 	list := d.Held.Take(d.WAL.Written())
 	d.stamp(list)
+	reportCandidate(list)
 	return list
 }
 

@@ -58,3 +58,52 @@ func TestOnlyASlowDiskIsExcused(t *testing.T) {
 	expect(149, 1)
 	expect(150, 0)
 }
+
+// A promise that waits for a slow write is excused once, however many pages it has.
+func TestSlowPromiseIsExcusedOnce(t *testing.T) {
+	x := newTestLearner(t)
+	d := AcceptorLog{Log: &Log{WAL: x.Log().WAL}, SlowAfter: 10, HungAfter: 100}
+	out := outbox.NewOutboxOf(4, 0)
+	d.Excuse(50, out)
+	x.deliver("pending")
+	page := paxos.Message{Kind: wire.KindPromise, To: 2, Ballot: wire.MakeBallot(1, 2)}
+	out.After = append(out.After, page, page)
+	d.Excuse(60, out)
+	if len(out.Now) != 1 {
+		t.Fatalf("it sends %d messages, want 1", len(out.Now))
+	}
+	if m := out.Now[0]; m.Kind != wire.KindRefused || m.To != page.To || m.Ballot != page.Ballot {
+		t.Errorf("it sends %+v, want a refusal of the promised ballot", m)
+	}
+}
+
+// A pre-vote answer that leaves with a promise names its ballot, unless it has later news.
+func TestReleasedAnswerReportsTheCandidate(t *testing.T) {
+	promise := paxos.Message{Kind: wire.KindPromise, Ballot: 5}
+	vote := paxos.Message{Kind: wire.KindAccepted, Ballot: 5}
+	for name, c := range map[string]struct {
+		beside  paxos.Message
+		heard   paxos.Ballot
+		flags   uint8
+		updated bool
+	}{
+		"no leader":          {promise, 0, 0, true},
+		"an earlier leader":  {promise, 4, 0, true},
+		"an idle leader":     {promise, 4, wire.FlagWake, true},
+		"the same candidate": {promise, 5, wire.FlagCandidate, true},
+		"the ballot leads":   {promise, 5, 0, false},
+		"a later leader":     {promise, 6, 0, false},
+		"no promise":         {vote, 4, 0, false},
+	} {
+		want := paxos.Message{Kind: wire.KindProbed, Ballot: c.heard, Flags: c.flags, Age: 99}
+		released := []paxos.Message{want, c.beside}
+		reportCandidate(released)
+		if c.updated {
+			want = paxos.Message{Ballot: promise.Ballot, Flags: wire.FlagCandidate}
+		}
+		got := released[0]
+		if got.Ballot != want.Ballot || got.Flags != want.Flags || got.Age != want.Age {
+			t.Errorf("%s: the answer is %+v, want %+v", name, got, want)
+		}
+	}
+}
