@@ -42,6 +42,8 @@
 // (profile_choked.go), and that a delay without a queue does not slow a new load down
 // (profile_jitter.go).
 //
+// The profile "failover" bounds the ballots of an election on slow disks (profile_failover.go).
+//
 // A seed always gives the same run, to the byte: a run reads no clock and no random source, does
 // not depend on the order of a map, and has one goroutine. Result.Trace, a hash of everything that
 // happened, shows it. Seeds runs many seeds at once (seeds.go).

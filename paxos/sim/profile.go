@@ -93,6 +93,7 @@ type Profile struct {
 	half         bool     // one machine of a healthy cluster partly fails: see halfAlive
 	chokes       bool     // links of a healthy cluster become narrow: see profile_choked.go
 	jitters      bool     // a load starts on links whose delay has changed: see profile_jitter.go
+	failsOver    bool     // leaders change on slow disks: see profile_failover.go
 	fixed        func(p *plan)
 	tricks       []stranger.Trick // the attacks; nil: all
 }
@@ -197,6 +198,9 @@ var Profiles = []*Profile{
 		runNs: [2]int64{200 * ms, 400 * ms}, chokes: true, fixed: (*plan).choked},
 	{Name: "jitter", Help: "a load starts on far links whose delay varies or has grown",
 		jitters: true, fixed: (*plan).jittery},
+	{Name: "failover", Help: "leaders crash, hand over and restart while writes take up to 0.8 s",
+		runNs: [2]int64{200 * ms, 400 * ms}, skewed: true, durable: true, failsOver: true,
+		fixed: (*plan).slowDisks},
 	{Name: "deployed",
 		Help:  "3, 5 or 7 replicas with logs, a key and slow snapshots lose a minority",
 		runNs: [2]int64{1000 * ms, 2500 * ms}, skewed: true, durable: true, replicas: true,

@@ -23,7 +23,7 @@ var seedRounds = flag.Uint64("rounds", 1, "how many rounds of seeds the long tes
 // of which isQuick chooses those for the default tests. `make sim` runs thousands.
 var seedCounts = map[string]uint64{"calm": 8, "lossy": 10, "partition": 10, "crash": 15,
 	"chaos": 20, "duel": 10, "disk": 15, "half": 4, "restored": 8, "behind": 8,
-	"spin": 3, "leases": 2, "choked": 3, "jitter": 2,
+	"spin": 3, "leases": 2, "choked": 3, "jitter": 2, "failover": 3,
 	"narrow": 2, "plain": 5, "diverged": 6, "hostile": 8, "far": 7, "slow": 7, "mtu": 7, "wan": 7,
 	"deployed": 7, "roster": 5, "history": 6, "callers": 4, "rot": 7, "disks": 4,
 	"overload": 4, "streams": 4, "ordinary": 12, "copies": 3, "resumed": 10}
@@ -174,8 +174,9 @@ func TestLongFaultsHappen(t *testing.T) {
 			cutInRotation, cutInCheckpoint, cutInRemoval, allCheckpointsHit},
 		"disks": {errorEpisodes, errorsAtStart, foreignFiles, lastVotes, processesEnded,
 			"failed starts", "power cuts"},
-		"slow": {"frames over a line's queue", "lines that changed"},
-		"mtu":  {"frames over a line's MTU"},
+		"failover": {slowCrashes, slowRestarts, slowHandovers},
+		"slow":     {"frames over a line's queue", "lines that changed"},
+		"mtu":      {"frames over a line's MTU"},
 		"chaos": {"frames dropped", "frames duplicated", "frames corrupted", "frames cut-off",
 			"frames queue-full", "bad links", "partitions",
 			"one-way partitions", "pauses", "slow spells", "crashes", "acceptors without a vote",

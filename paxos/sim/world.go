@@ -172,6 +172,9 @@ func (w *world) play() {
 	if w.profile.chokes {
 		w.choke()
 	}
+	if w.profile.failsOver {
+		w.failOver()
+	}
 	w.checkRecovery()
 	if w.profile.deployed {
 		w.readBack()
