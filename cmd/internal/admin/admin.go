@@ -55,7 +55,7 @@ func newAdminTrust() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "trust-log [SOCKET]",
 		Short: "Go on without a node that may have the last write",
-		Long: `Makes a node trust its log after a damaged last write or a restore. This can lose
+		Long: `Makes a node trust its log after a damaged last write. This can lose
 answered writes. Run it on that node, and only if the cluster waits for nodes
 whose disks are lost for good. If you can, start one of those with its disk
 instead: then nothing is lost (RUNBOOK.md, "A doubtful last write").` + usage.More +

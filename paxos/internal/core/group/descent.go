@@ -64,11 +64,10 @@ func (r *runs) add(position uint64) {
 	}
 }
 
-// mayHave reports whether a position is of one of these runs, or older than all of them.
-func (r *runs) mayHave(position uint64) bool {
-	run := runOf(position)
-	isNotLater := func(heard uint32) bool { return heard != 0 && heard <= run }
-	return slices.Contains(r[:], run) || !slices.ContainsFunc(r[:], isNotLater)
+// has reports whether a position is of one of these runs. One before the first skip counts too: it
+// is from release 0.11.0 or earlier, which kept no runs.
+func (r *runs) has(position uint64) bool {
+	return position < MinSkip || slices.Contains(r[:], runOf(position))
 }
 
 // Descent is how the log of a process relates to the last vote that a node has heard in its name.
@@ -78,7 +77,7 @@ const (
 	Unknown  Descent = iota
 	Descends         // the log contains that vote
 	Behind           // it lacks the vote, and is an earlier state of the log that had it
-	Diverged         // it lacks the vote, and has others of which the node has heard nothing
+	Diverged         // it lacks the vote, and ends in a run that the node does not know
 )
 
 // Proof is what a process says of its log when it is asked for a position.
@@ -108,7 +107,7 @@ func (p *Positions) Judge(id wire.NodeID, start wire.Incarnation, proof Proof) D
 	switch {
 	case proof.Contains(p.of[id].latest):
 		return Descends
-	case p.runs[id].mayHave(proof.End):
+	case p.runs[id].has(proof.End):
 		return Behind
 	}
 	p.diverged[id] = start

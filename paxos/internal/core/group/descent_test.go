@@ -70,7 +70,8 @@ func TestDescent(t *testing.T) {
 		}
 		expect("a copy that has voted", &copied, Diverged)
 		run(2 * keptRuns)
-		expect("an old backup", &old, Behind)
+		expect("a backup of a forgotten run", &old, Diverged)
+		expect("a backup of release 0.11.0", &directory{end: 5}, Behind)
 		for range random.IntN(3 * keptSkips) {
 			original.start(random)
 			original.vote()

@@ -92,9 +92,9 @@ var texts = [...]struct {
 	OtherFile:    {name: "other settings"},
 	OlderLog: {"older log", "has an older log than this node has heard of, as after a restore",
 		"have older logs than this node has heard of, as after a restore", outbox.RestoreAdvice, false},
-	OtherLog: {"other log", "runs as a copy that has voted without its earlier votes",
-		"run as copies that have voted without their earlier votes", "this node ignores a copy. " +
-			`Stop it, and start the original: see "A node that is refused" in the runbook`, false},
+	OtherLog: {"other log", "has a log of another history than this node knows, as a copy does",
+		"have logs of another history than this node knows, as copies do", "this node ignores " +
+			`such a process. Stop it if it is a copy: see "A node that is refused" in the runbook`, false},
 }
 
 // The advice for members that are down: in general, without a quorum, and for new ones.
