@@ -370,6 +370,13 @@ func (l *Learner) Readable() uint64 {
 // not be delivered yet.
 func (l *Learner) ReadAnswered() uint64 { return l.reads.Answered() }
 
+// ReadFallbackAt returns when the reads of a request should go through the log, if nothing changes.
+// That is late while they only wait for disks. timeout is how long an answer may take on the
+// network. Call it at least once per timeout while a read is late. It may advance Deadline.
+func (l *Learner) ReadFallbackAt(now Time, request uint64, timeout Time) Time {
+	return l.reads.FallbackAt(now, request, timeout)
+}
+
 // SendHash tells another learner what this one has delivered, and whether it knows of a fork.
 func (l *Learner) SendHash(to NodeID, out *Outbox) { l.history.Send(l.window.Next(), to, out) }
 

@@ -18,9 +18,9 @@
 // the applier runs the read once it has applied everything below that. So reads are linearizable.
 // (paxos/PROTOCOL.md, "Reads")
 //
-// An accepted value may never be chosen. So a read that waits for longer than client_retry and
-// Replica.PathTimeout goes through the log after all, as a no-op, and runs when the replica applies
-// it.
+// A quorum may be out of reach, and an accepted value may never be chosen. So a read that waits for
+// longer than client_retry and Replica.PathTimeout goes through the log after all, as a no-op, and
+// runs when the replica applies it. It does not while it only waits for disks, unless they hang.
 //
 // With Config.Control a replica answers "wirepaxos status", "top", "metrics" and "admin" as every
 // process of a cluster does, with the application's metrics added to its own.

@@ -27,7 +27,7 @@ type QueryMachine interface {
 // it goes into the applier's ring, behind everything that was delivered.
 
 // quorumTimeouts is how many timeouts of a read may pass without an answer from a quorum, before
-// callers go elsewhere.
+// callers go elsewhere. A wait for disks counts as one, since other replicas would wait as long.
 const quorumTimeouts = 5
 
 // queries is the loop's state for frames that wait for a read index.
@@ -88,10 +88,11 @@ func (c *callee) stepQueries(now paxos.Time, l *paxos.Learner, out *paxos.Outbox
 	readable, passed := l.Readable(), c.passed.Load()
 	for r := c.waiting.first; r != nil; r = c.waiting.first {
 		if r.number > readable && r.since >= passed {
+			at := fallbackAt(now, l, r, timeout)
 			if r.number > l.ReadAnswered() {
-				c.unansweredAt = r.since + quorumTimeouts*timeout
+				c.unansweredAt = at + (quorumTimeouts-1)*timeout
 			}
-			return c.awaitBarrier(now, r.since+timeout, passed)
+			return min(c.awaitBarrier(now, at, passed), now+timeout)
 		}
 		if !c.putQueries(r.value) {
 			return now + fillAgainNs

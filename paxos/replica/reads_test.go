@@ -22,12 +22,15 @@ type feedReads struct {
 }
 
 func newFeedReads() *feedReads {
+	return newFeedReadsOf(paxos.Members{Acceptors: []paxos.NodeID{1},
+		Proposers: []paxos.NodeID{1}, Learners: []paxos.NodeID{2}}, 0)
+}
+
+func newFeedReadsOf(members paxos.Members, leaderTimeout paxos.Time) *feedReads {
 	f := &feedReads{now: 1e9, out: paxos.NewOutbox()}
-	members := paxos.Members{Acceptors: []paxos.NodeID{1}, Proposers: []paxos.NodeID{1},
-		Learners: []paxos.NodeID{2}}
 	f.l = paxos.NewLearner(paxos.LearnerConfig{ID: 2, Members: members, Window: 16,
 		ValueBytes: 1 << 14, MTU: 536, Lease: 1e9, Retry: 10e6, Repair: 2e6, Seed: 7,
-		Links: &f.links}, f.now)
+		LeaderTimeout: leaderTimeout, Links: &f.links}, f.now)
 	f.queue = &queue{}
 	f.applier = &applier{}
 	f.retry = 10e6

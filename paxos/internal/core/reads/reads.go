@@ -32,6 +32,9 @@ type Index struct {
 	due        wire.Time                     // when to ask again
 	wait       wire.Time                     // the next retry interval
 
+	began wire.Time // when the latest request was first sent
+	poll  poll
+
 	restart group.Restart
 	early   bool // the request began before restart was over
 	unsure  bool // it is early, and a restarted acceptor has answered it
@@ -49,6 +52,7 @@ type Index struct {
 type result struct {
 	request uint64
 	high    wire.Instance // everything below has to be delivered
+	since   wire.Time     // when the earliest of its reads got a read index
 }
 
 // maxPending limits the pending results. Beyond it, the last two requests share the higher one.
@@ -97,6 +101,8 @@ func (r *Index) begin(now wire.Time, out *outbox.Outbox) {
 		r.n = 0 // the old voters may not know what the new ones have accepted
 	}
 	r.request++
+	r.began = now
+	r.poll = poll{}
 	r.flags = 0
 	if r.lastRead <= r.served { // a request also serves the reads of all earlier ones
 		r.flags = wire.FlagPing
@@ -167,7 +173,7 @@ func (r *Index) tick(now wire.Time, out *outbox.Outbox) {
 	case r.unsure && r.restart.Over(): // that answer may be from before the leader's recovery
 		r.begin(now, out)
 	case r.hasQuorum() && !r.awaitsVoters(now):
-		r.note(result{r.request, r.high})
+		r.note(result{r.request, r.high, now})
 		r.asking = false
 		r.due = wire.Never
 		r.answered = r.request
@@ -221,6 +227,7 @@ func (r *Index) awaitsVoters(now wire.Time) bool {
 func (r *Index) note(m result) {
 	for r.n > 0 && (r.pending[r.n-1].high >= m.high || r.n == maxPending) {
 		r.n--
+		m.since = r.pending[r.n].since
 	}
 	r.pending[r.n] = m
 	r.n++

@@ -57,6 +57,8 @@ type Registration struct {
 	noticed  bool  // the leader has answered since FlagAway changed
 	isolated bool  // no leader was heard for isolatedAfter timeouts
 
+	responders wire.NodeSet // the nodes that have sent an OK since the last Poll
+
 	asked     wire.Time    // when the last Hi that wants an answer left
 	timed     wire.NodeSet // the nodes that have not answered that Hi yet
 	rtts      [wire.MaxAcceptors]rtt.Estimator
@@ -121,6 +123,15 @@ func (r *Registration) Isolated() bool { return r.isolated }
 
 // RenewNow makes the next Tick report to all nodes.
 func (r *Registration) RenewNow() { r.renewal, r.next = 0, 0 }
+
+// Poll makes the next Tick send a Hi to all nodes, to find out which are reachable.
+func (r *Registration) Poll() {
+	r.responders = 0
+	r.RenewNow()
+}
+
+// Responders returns the nodes that have answered since the last Poll.
+func (r *Registration) Responders() wire.NodeSet { return r.responders }
 
 // Tick sends the reports and renewals that are due.
 func (r *Registration) Tick(now wire.Time, out *outbox.Outbox) {
@@ -204,6 +215,7 @@ func (r *Registration) OnOK(now wire.Time, m *wire.Message, out *outbox.Outbox) 
 	if m.Flags&wire.FlagClient != 0 || !registers {
 		return
 	}
+	r.responders |= wire.SetOf(m.From)
 	if m.Question == 0 {
 		r.answered |= wire.SetOf(m.From)
 		r.noticed = r.noticed || m.From == r.Leader.ID()
