@@ -345,6 +345,11 @@ func TestReplacedProcessYieldsDespiteAListener(t *testing.T) {
 	w.Await("the replaced process yields", old.hasYielded)
 	w.Run(3000)
 	w.Stop(leader)
+	w.Await("the two have a new leader", func() bool {
+		heir := w.status(next).Proposers[0].Leader
+		return heir != 0 && heir != id && w.status(listener).Proposers[0].Leader == heir
+	})
+	w.Stop(old) // the client stays with it for as long as it answers
 	w.awaitValues(listener, next)
 	w.expectNoYield(listener, next)
 }
