@@ -138,7 +138,7 @@ func (n *Node) mayYield(own transport.Standing, found *transport.Duplicate) bool
 	acceptor := n.roles.acceptors[0]
 	members := acceptor.Members()
 	backers := n.backers(&members)
-	isVoter := own.Confirmed && !acceptor.IsRefused() && backers.Has(acceptor.node)
+	isVoter := own.Confirmed && backers.Has(acceptor.node)
 	isIgnored := found.Heard != (dataplane.Addr{})
 	return !isVoter || (isIgnored && backers.Len() < paxos.Quorum(members.Size()))
 }
