@@ -1,9 +1,6 @@
 package paxos
 
 import (
-	"cmp"
-	"fmt"
-
 	"wirepaxos/paxos/internal/core/group"
 	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
@@ -42,9 +39,10 @@ type rollbackCheck struct {
 	acked group.WALPosition // highest position in any answer
 	by    NodeID            // sender of that answer
 
-	behind  bool   // its WAL ends before a position that a peer has recorded
-	led     bool   // a node that has answered has sent a heartbeat since then
-	refuser NodeID // it has lately said that the WAL has diverged; 0: no node has
+	behind bool // a peer knows a vote that its WAL lacks; that is marked on disk
+	plain  bool // a peer has found that the WAL is only older, and has not diverged
+	led    bool // a node that has answered has sent a heartbeat since then
+	told   bool // an event has told of the refusal
 
 	incarnation Incarnation // this run of the acceptor
 	detected    bool        // it lost its vote in this run
@@ -90,17 +88,12 @@ func (a *Acceptor) checkRollback(now Time, in []Message, out *Outbox) bool {
 		case wire.KindWord:
 			a.onWord(now, m)
 		case wire.KindHeartbeat:
-			if r.behind && r.answered.Has(m.From) {
-				r.led, r.by = true, cmp.Or(r.by, m.From)
-			}
+			r.led = r.led || (r.plain && r.answered.Has(m.From))
 		case wire.KindMembers: // the members in its WAL may be gone for good
 			if next, ok := wire.MembershipIn(m); ok {
 				r.follow(&next)
 			}
 		}
-	}
-	if now >= r.until || !r.waits.Has(r.refuser) {
-		r.refuser = 0
 	}
 	waitedEnough := now >= r.until && r.quorate(a.cfg.ID)
 	if !r.asks || r.waits == 0 || waitedEnough {
@@ -114,6 +107,7 @@ func (a *Acceptor) checkRollback(now Time, in []Message, out *Outbox) bool {
 			r.asks = r.behind
 		}
 	}
+	a.tellRefusal(out)
 	r.ask(now, out)
 	if !r.asks {
 		return true
@@ -124,6 +118,20 @@ func (a *Acceptor) checkRollback(now Time, in []Message, out *Outbox) bool {
 		}
 	}
 	return false
+}
+
+// tellRefusal emits an event the first time that the acceptor is refused.
+func (a *Acceptor) tellRefusal(out *Outbox) {
+	r := &a.rollback
+	if r.told || !r.behind || r.by == 0 {
+		return
+	}
+	r.told = true
+	e := Event{Kind: EventRefused, Node: r.by}
+	if !r.plain {
+		e.Count = 1
+	}
+	outbox.Emit(out, e)
 }
 
 // lacks reports whether the acceptor has a vote, and its WAL ended before a position at its start.
@@ -178,44 +186,36 @@ func (a *Acceptor) onWord(now Time, m *Message) {
 		return
 	}
 	r.until = now + recallRetries*r.retry
-	if m.Flags&wire.FlagDiverged != 0 && a.mustStayOut() {
-		r.asks, r.refuser = true, m.From
-		r.next = min(r.next, now+r.retry)
-		return
-	}
 	r.waits &^= wire.SetOf(m.From)
 	r.answered |= wire.SetOf(m.From)
 	w := group.WALPosition{JoinEpoch: Epoch(m.Generation), Sequence: wire.WALPosition(m)}
-	if m.Flags&wire.FlagRecorded != 0 && w.JoinEpoch == a.joinEpoch {
+	isOwn := a.joinEpoch != 0 && w.JoinEpoch >= a.joinEpoch // it may have rejoined since it asked
+	switch {
+	case m.Flags&wire.FlagDiverged != 0 && isOwn:
+		// A learner or a proposer would bring the state of another history into the cluster (D3).
+		r.plain = r.plain || !r.counting.Has(a.cfg.ID)
+		r.by = m.From
+		a.NoteBehind()
+	case m.Flags&wire.FlagRecorded != 0 && w.JoinEpoch == a.joinEpoch:
 		if a.lacks(w) {
-			r.by = m.From
+			r.plain, r.by = true, m.From
 			a.NoteBehind()
 		}
-	} else if w.IsAfter(r.acked) {
+	case w.IsAfter(r.acked):
 		r.acked, r.by = w, m.From
 	}
 }
 
-// mustStayOut reports whether an acceptor whose WAL has diverged keeps its vote unused (D3). If it
-// rejoined, the other roles of its node would bring the state of another history into the cluster.
-// They have no such state if another node has found the WAL merely behind.
-func (a *Acceptor) mustStayOut() bool {
-	r := &a.rollback
-	return r.counting.Has(a.cfg.ID) && !r.behind && !a.lacks(r.acked)
-}
-
-// NoteBehind tells an acceptor that its WAL ends before a recorded position. It is silent until it
-// hears a leader, and then rejoins as a new member (W6).
+// NoteBehind tells an acceptor that its WAL lacks a vote that a peer knows. It is silent from then
+// on. It rejoins as a new member once a peer has found that the WAL has not diverged, and it hears
+// a leader (W6, D3).
 func (a *Acceptor) NoteBehind() {
 	a.rollback.behind = true
 	a.rollback.asks = true
 }
 
-// IsBehind reports whether the acceptor waits for a leader as NoteBehind says.
+// IsBehind reports whether the acceptor is silent as NoteBehind says.
 func (a *Acceptor) IsBehind() bool { return a.rollback.behind }
-
-// IsRefused reports whether the acceptor is silent because another node knows a vote that it lacks.
-func (a *Acceptor) IsRefused() bool { return a.rollback.behind || a.rollback.refuser != 0 }
 
 // dropVote discards the acceptor's vote and values, as if it had lost its disk. Its identity
 // becomes the current incarnation, under which it can rejoin (M6). It reports false if the WAL is
@@ -233,6 +233,7 @@ func (a *Acceptor) dropVote(out *Outbox) bool {
 	a.high, a.stored = a.low, 0
 	a.rollback.detected, a.doubt = true, doubt{}
 	a.rollback.behind = false
+	a.rollback.plain = false
 	a.rollback.led = false
 	outbox.Emit(out, Event{Kind: EventWentBack, Node: a.rollback.by})
 	return true
@@ -263,13 +264,10 @@ func (a *Acceptor) Deadline() Time {
 // Silence explains why the rollback check keeps the acceptor from voting, or returns "".
 func (a *Acceptor) Silence() string {
 	switch {
+	case a.rollback.behind && a.rollback.plain:
+		return outbox.BehindText + outbox.RecoveryAdvice
 	case a.rollback.behind:
-		return "its log is older than another node has recorded, as after a restore: " +
-			outbox.RestoreAdvice
-	case a.rollback.refuser != 0:
-		return fmt.Sprintf("node %d has heard votes of this node that its log lacks, and the log "+
-			"has gone on without them. One of the two is a copy or follows one: see \"A node "+
-			"that is refused\" in the runbook", a.rollback.refuser)
+		return outbox.DivergedText + outbox.RecoveryAdvice
 	case a.rollback.asks:
 		return "it has started, and needs the other nodes to confirm its log: start them"
 	case a.rollback.detected && a.joinEpoch == 0:

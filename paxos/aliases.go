@@ -98,6 +98,8 @@ const (
 	EventQuorumLost      = outbox.EventQuorumLost
 	EventQuorumBack      = outbox.EventQuorumBack
 	EventGivesWay        = outbox.EventGivesWay
+	EventPeerRefused     = outbox.EventPeerRefused
+	EventRefused         = outbox.EventRefused
 )
 
 // CauseGap says that a leader restarted phase 1 for a learner.

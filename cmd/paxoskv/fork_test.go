@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"wirepaxos/internal/tier"
+	"wirepaxos/paxos/control"
 )
 
 // Two replicas are restored from backups, and take writes before the third one starts. Then all
@@ -68,5 +69,40 @@ func restoreMajority(t *testing.T, lost, later int) {
 		if !strings.Contains(string(read(t, file)), key) {
 			t.Errorf("replica %d has lost the key %q", i+1, key)
 		}
+	}
+}
+
+// The first two replicas are restored from backups, and start together with the third, which has
+// recorded their later votes. Nobody serves, and each status names the way out.
+func TestRestoreOfAllWaitsForARecovery(t *testing.T) {
+	tier.System(t)
+	t.Parallel()
+	p, backup := startProcesses(t), t.TempDir()
+	restart := func(change func(own, copied string)) {
+		for i := range 3 {
+			p.replicas[i].Kill()
+		}
+		for _, name := range []string{"replica1", "replica2"} {
+			change(filepath.Join(p.state, name), filepath.Join(backup, name))
+		}
+	}
+	restart(func(own, copied string) { must(t, os.CopyFS(copied, os.DirFS(own))) })
+	p.run(0, 1, 2)
+	insist(t, p.address(2), "SET later yes")
+	must(t, p.replicas[2].Stop()) // a clean stop records the positions at once
+	restart(func(own, copied string) {
+		must(t, os.RemoveAll(own))
+		must(t, os.Rename(copied, own))
+	})
+	for i := range 3 {
+		p.start(2 - i)
+	}
+	for i := range 3 {
+		await(t, fmt.Sprint("replica ", i+1, " names the recovery"), func() bool {
+			var s control.Status
+			err := control.Ask(p.control(i), "status", &s)
+			return err == nil && s.Health.Verdict == control.Down &&
+				strings.Contains(fmt.Sprint(s.Health.Causes, s.Trouble), "cluster recover")
+		})
 	}
 }

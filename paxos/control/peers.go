@@ -104,7 +104,7 @@ func peerWarnings(s *Status) (t warnings) {
 		case p.OtherKey:
 			t.add("%v", paxos.Event{Kind: paxos.EventPeerKey, Node: p.Node})
 		case p.Refused:
-			t.add("%s: see \"A node that is refused\" in the runbook", fault)
+			t.add("%s", fault) // the member's state has the advice
 		case p.Silent:
 		case fault != "":
 			t.add("%s: check the links, routes, tunnels and firewalls on the way there", fault)

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"slices"
+
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/group"
 )
@@ -40,4 +42,10 @@ func (l localLogs) Asked(by paxos.NodeID, contains bool) {
 	if !contains && !n.roles.durableAcceptors[0].Asks() {
 		n.recallAgain()
 	}
+}
+
+// isRefused reports whether a peer ignores this process, since the log of a local acceptor lacks a
+// vote. Other faults are then its effects, and their advice would mislead.
+func (n *Node) isRefused() bool {
+	return slices.ContainsFunc(n.roles.durableAcceptors, (*acceptorRole).IsBehind)
 }

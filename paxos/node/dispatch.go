@@ -102,6 +102,8 @@ func (n *Node) tellEvent(s *localRole, e paxos.Event) {
 	switch {
 	case e.Kind == paxos.EventBehind && n.hasOnlyLearner():
 		return // EventNoState follows
+	case e.Kind == paxos.EventNoState && n.isRefused():
+		return
 	case e.Kind == paxos.EventNoState:
 		e = outbox.NoState(e.Instance, n.hasOnlyLearner())
 	}

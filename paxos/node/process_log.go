@@ -95,9 +95,9 @@ func (p *Process) tellChange(n *Notice, told *toldChanges) {
 			told.leader = leader
 			p.spec.Info(fmt.Sprintf("node %d leads", leader))
 		}
-	case paxos.EventGivesWay:
+	case paxos.EventGivesWay, paxos.EventWentBack, paxos.EventRefused:
 		p.spec.warn("node %d %v", n.Node, e)
-	case paxos.EventPeerLost, paxos.EventPeerKey, paxos.EventQuorumLost:
+	case paxos.EventPeerLost, paxos.EventPeerKey, paxos.EventPeerRefused, paxos.EventQuorumLost:
 		p.spec.warn("%v", e)
 	case paxos.EventPeerStopped, paxos.EventPeerBack, paxos.EventPeerRestarted:
 		p.spec.Info(e.String())
@@ -131,7 +131,7 @@ var warningEvents = []paxos.EventKind{
 	paxos.EventWentBack, paxos.EventForgotten, paxos.EventOutdated, paxos.EventForked,
 	paxos.EventDiverged, paxos.EventDisputed, paxos.EventGroupsLost, paxos.EventForeign,
 	paxos.EventFenced, paxos.EventPeerLost, paxos.EventPeerKey, paxos.EventQuorumLost,
-	paxos.EventGivesWay,
+	paxos.EventGivesWay, paxos.EventPeerRefused, paxos.EventRefused,
 }
 
 // availabilityEvents lists the events after which an application cannot serve, or can again.
@@ -158,6 +158,8 @@ func logNotice(l *slog.Logger, n *Notice) {
 		count = "epoch"
 	case paxos.EventPeerLost:
 		count = "never_heard"
+	case paxos.EventPeerRefused, paxos.EventRefused:
+		count = "diverged"
 	case paxos.EventChanging:
 		count = "replaces"
 	case paxos.EventPeerBack, paxos.EventQuorumBack:
@@ -198,7 +200,7 @@ func recordMessage(e *paxos.Event) string {
 		paxos.EventHandoverFailed, paxos.EventRoundsUsedUp, paxos.EventChanging, paxos.EventLevel,
 		paxos.EventBehind, paxos.EventCaughtUp, paxos.EventRestored, paxos.EventWentBack,
 		paxos.EventForgotten, paxos.EventDiverged, paxos.EventDisputed, paxos.EventServing,
-		paxos.EventFenced, paxos.EventGroupsLost:
+		paxos.EventFenced, paxos.EventGroupsLost, paxos.EventRefused:
 		return "this node " + e.String()
 	}
 	return e.String()

@@ -145,6 +145,11 @@ func (n *Node) evicted(r *paxos.Proposer) (ids []paxos.NodeID) {
 func (n *Node) readHealth(s *control.Status, endpoints []cluster.Endpoint, now paxos.Time,
 	effects []string) {
 	h, explained := n.health(now, func(id paxos.NodeID) string {
+		for _, p := range s.Peers {
+			if p.Node == id && p.Refused { // its original may be listed elsewhere
+				return p.Address
+			}
+		}
 		i := slices.IndexFunc(endpoints, func(e cluster.Endpoint) bool { return e.Has(uint16(id)) })
 		if address := n.roster.AddressOf(id); address != "" || i < 0 {
 			return address

@@ -71,7 +71,8 @@ func TestCopiesOfAMajorityAreRefused(t *testing.T) {
 		{verb: keepQuiet}}
 	for _, seed := range []uint64{368, 820097} { // without a key, and with one
 		r := Run(Config{Seed: seed, Profile: ordinaryProfile(t), steps: &steps})
-		if r.Violation != nil || !has(r.Features, insidePromise) || has(r.Features, secondsStopped) {
+		isUnaided := has(r.Features, insidePromise) && !has(r.Features, secondsStopped)
+		if r.Violation != nil || !isUnaided {
 			t.Errorf("seed %d: %v, with %v", seed, r.Violation, r.Features)
 		}
 	}

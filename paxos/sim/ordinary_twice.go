@@ -50,6 +50,6 @@ func (o *ordinary) isNamed(second *place) bool {
 		said := strings.Join(v.says(), "\n")
 		isOwn := strings.Contains(said, "WirepaxosDuplicateNode") ||
 			strings.Contains(said, "A node that is refused")
-		return strings.Contains(said, second.target()) || v == second && isOwn
+		return strings.Contains(said, second.target()) || (v == second && isOwn)
 	})
 }

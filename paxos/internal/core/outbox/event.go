@@ -56,6 +56,8 @@ const (
 	EventQuorumLost                           // Count voters are missing; Node led last, or is 0
 	EventQuorumBack                           // Node leads, after Count milliseconds without quorum
 	EventGivesWay                             // its links are narrow, so it hands over to Node
+	EventPeerRefused                          // Node's log lacks a vote; Count 1: it has diverged
+	EventRefused                              // likewise for its own log, as Node says
 	NumEvents
 )
 
@@ -66,7 +68,7 @@ var eventNames = [NumEvents]string{
 	"resigned", "handover-failed", "few-learners", "went-back", "forgotten",
 	"level", "outdated", "forked", "diverged", "disputed", "serving", "groups-lost",
 	"foreign", "fenced", "caught-up", "peer-lost", "peer-stopped", "peer-key", "peer-back",
-	"peer-restarted", "quorum-lost", "quorum-back", "gives-way",
+	"peer-restarted", "quorum-lost", "quorum-back", "gives-way", "peer-refused", "refused",
 }
 
 func (k EventKind) String() string {
@@ -165,7 +167,7 @@ func (e Event) kindText() string {
 			"every learner alike", e.Instance)
 	case EventResigned:
 		return fmt.Sprintf("no longer leads by ballot %v: %s", e.Ballot, e.Leadership.Why())
-	case EventWentBack, EventForgotten:
+	case EventWentBack, EventForgotten, EventRefused:
 		return e.backText()
 	case EventLevel, EventOutdated:
 		return e.levelText()
@@ -223,6 +225,12 @@ func (e *Event) backText() string {
 	if e.Kind == EventForgotten {
 		return "does not lead: " + ForgottenText(e.Node, e.Instance)
 	}
+	if e.Kind == EventRefused && e.Count != 0 {
+		return "does not vote: " + DivergedText
+	}
+	if e.Kind == EventRefused {
+		return "does not vote: " + BehindText
+	}
 	return "does not vote: " + RollbackText(e.Node)
 }
 
@@ -278,6 +286,11 @@ func (e *Event) outageText() string {
 	case EventPeerKey:
 		return fmt.Sprintf("node %d has another key than this node, or only one of them has a "+
 			"key, so its frames are dropped: give all nodes the same key file", e.Node)
+	case EventPeerRefused:
+		if e.Count != 0 {
+			return fmt.Sprintf("node %d %s: %s", e.Node, OtherLog, CopyAdvice)
+		}
+		return fmt.Sprintf("node %d %s: %s", e.Node, OlderLog, RestoreAdvice)
 	case EventPeerBack:
 		return fmt.Sprintf("node %d is back after %v", e.Node, took)
 	case EventPeerRestarted:
@@ -324,11 +337,6 @@ func RollbackText(by wire.NodeID) string {
 		"from a backup. It rejoins automatically; a majority must stay up until then", by)
 }
 
-// RestoreAdvice is the advice for a node whose log ends before a recorded position.
-const RestoreAdvice = "such a node rejoins by itself once a majority of intact nodes runs. If " +
-	"a majority was restored or lost, the cluster waits for `wirepaxos cluster recover`: see " +
-	`"A node that is refused" in the runbook`
-
 // ForgottenText says what to do when a quorum has forgotten what a learner delivered.
 func ForgottenText(learner wire.NodeID, i wire.Instance) string {
 	return fmt.Sprintf("learner %d has delivered everything below instance %d, and a quorum of the "+
@@ -350,7 +358,7 @@ func (e *Event) forkText() string {
 		other = fmt.Sprintf("learner %d", e.Node)
 	}
 	return fmt.Sprintf("delivery has stopped: the log has forked below instance %d, as %s shows. "+
-		"Restored backups of a majority cause this. Both histories are kept: stop all nodes, and "+
+		"Restored backups cause this. Both histories are kept: stop all nodes, and "+
 		"choose one with `wirepaxos cluster recover` (RUNBOOK.md, \"A lost quorum\")",
 		e.Instance, other)
 }

@@ -39,6 +39,9 @@ const (
 // isAbsent reports whether a member takes no part in the cluster now.
 func (s State) isAbsent() bool { return s == Stopped || s >= Silent }
 
+// isRefused reports whether a member runs, but its log lacks a vote.
+func (s State) isRefused() bool { return s == OlderLog || s == OtherLog }
+
 // explains reports whether a state is a known fault, and not only the effect of one elsewhere.
 func (s State) explains() bool { return s > Starting && s != Older }
 
@@ -90,11 +93,11 @@ var texts = [...]struct {
 	OtherKey:     {name: "other key"},
 	OtherCluster: {name: "other cluster"},
 	OtherFile:    {name: "other settings"},
-	OlderLog: {"older log", "has an older log than this node has heard of, as after a restore",
-		"have older logs than this node has heard of, as after a restore", outbox.RestoreAdvice, false},
-	OtherLog: {"other log", "has a log of another history than this node knows, as a copy does",
-		"have logs of another history than this node knows, as copies do", "this node ignores " +
-			`such a process. Stop it if it is a copy: see "A node that is refused" in the runbook`, false},
+	OlderLog: {"older log", outbox.OlderLog,
+		"have older logs than this node has heard of, as after a restore", outbox.RestoreAdvice,
+		false},
+	OtherLog: {"other log", outbox.OtherLog, "have logs of another history than this node knows",
+		outbox.CopyAdvice, false},
 }
 
 // The advice for members that are down: in general, without a quorum, and for new ones.

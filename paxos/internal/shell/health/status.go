@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/internal/core/outbox"
 	"wirepaxos/paxos/internal/core/wire"
 )
 
@@ -147,10 +148,14 @@ func (v *view) mayFail() int {
 
 func (v *view) member(now wire.Time, id wire.NodeID, furthest wire.Instance) control.MemberHealth {
 	m := &v.Table.members[id]
+	heardAt := m.heardAt
+	if v.states[id].isRefused() {
+		heardAt = max(heardAt, m.HeardAt)
+	}
 	one := control.MemberHealth{ID: id, Local: m.Local, Role: v.role(id),
-		State: v.states[id].String(), Votes: v.working(v.voters).Has(id), Heard: m.heardAt != 0}
+		State: v.states[id].String(), Votes: v.working(v.voters).Has(id), Heard: heardAt != 0}
 	if one.Heard {
-		one.HeardS = time.Duration(max(0, now-m.heardAt)).Seconds()
+		one.HeardS = time.Duration(max(0, now-heardAt)).Seconds()
 	}
 	if m.reported {
 		one.Version = string(bytes.TrimRight(m.report.Version[:], "\x00"))
@@ -224,6 +229,8 @@ func (v *view) causes(faulty wire.NodeSet) (list []string) {
 		})
 		mayBeLost := text.advice == restartAdvice || State(state) == Empty || State(state) == NoVote
 		switch {
+		case State(state).isRefused() && !v.quorum:
+			text.advice += outbox.RecoveryAdvice
 		case text.advice != restartAdvice:
 		case !v.quorum:
 			text.advice = quorumAdvice

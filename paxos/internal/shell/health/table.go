@@ -99,6 +99,10 @@ func (t *Table) Observe(now wire.Time, id wire.NodeID, c Contact) {
 	case state == OtherKey:
 		m.told = true
 		t.cfg.Emit(outbox.Event{Kind: outbox.EventPeerKey, Node: id})
+	case state.isRefused():
+		m.told = true
+		t.cfg.Emit(outbox.Event{Kind: outbox.EventPeerRefused, Node: id,
+			Count: int(state - OlderLog)})
 	case !m.told && !m.isSpare(voters.Has(id)) && (m.heardAt != 0 || voters.Has(id)):
 		m.told = true
 		e := outbox.Event{Kind: outbox.EventPeerLost, Node: id}

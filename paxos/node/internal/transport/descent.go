@@ -4,6 +4,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/group"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/health"
 	"wirepaxos/paxos/internal/shell/paths"
 )
 
@@ -139,7 +140,8 @@ func (t *Transport) takeProof(m *paxos.Message) bool {
 // judge admits or refuses a node by its answer. Release 0.11.0 answers as to any challenge, and
 // only its own rollback check applies.
 func (t *Transport) judge(id paxos.NodeID, answer *paxos.Message) {
-	d, witness, b := &t.descents[id], t.config.Logs.Witness(id), answer.Data
+	d, b := &t.descents[id], answer.Data
+	witness := t.config.Logs.Witness(id)
 	if latest, _ := witness.Latest(id); latest != d.position {
 		return // its next frame begins again
 	}
@@ -156,9 +158,12 @@ func (t *Transport) judge(id paxos.NodeID, answer *paxos.Message) {
 	t.noteVerdict(id, answer.FromIncarnation)
 }
 
-// verdictOn returns why the process that was last heard as a node is refused, or group.Unknown.
+// refusalNs is how long the status shows a refusal after the last message of its process.
+const refusalNs = 4 * health.Interval
+
+// verdictOn returns why the process that is heard as a node is refused, or group.Unknown.
 func (t *Transport) verdictOn(id paxos.NodeID) group.Descent {
-	if d := &t.descents[id]; d.refuses(t.IncarnationOf(id)) {
+	if d := &t.descents[id]; d.refuses(t.IncarnationOf(id)) && t.now < d.due+refusalNs {
 		return d.verdict
 	}
 	return group.Unknown

@@ -78,7 +78,7 @@ func TestCopyIsRefused(t *testing.T) {
 		w.awaitContact(copied, h[2]) // it has no evidence
 		state := h[3].Contact(1, 0).Obstacle
 		if heard := h[3].heard[copied.id.incarnation]; heard != 0 || state != want {
-			t.Errorf("%d messages of the copy pass, and its state is %q, not %q", heard, state, want)
+			t.Errorf("%d messages of the copy pass, and it has %q, not %q", heard, state, want)
 		}
 		if logsOf(copied).lacked == 0 {
 			t.Error("the copy does not learn that it lacks a vote")
@@ -86,6 +86,14 @@ func TestCopyIsRefused(t *testing.T) {
 		copied.SetJoinEpoch(0, 0)
 		w.awaitContact(copied, h[3]) // without a vote it needs no proof
 	}
+}
+
+func TestRefusedProcessThatHasEndedIsDown(t *testing.T) {
+	w, h := witnessedCluster(t)
+	w.restart(h[1], 1, backupEnd, backupEnd)
+	w.Await("the refusal", func() bool { return w.link(h[3], 1).Refused })
+	w.Hosts = w.Hosts[:len(w.Hosts)-1]
+	w.Await("its end", func() bool { return h[3].Contact(1, 0).Obstacle == health.OK })
 }
 
 // A refused process goes on answering, but does not keep the address from its original.

@@ -50,7 +50,7 @@ func (t *Transport) peerStatus(p *peer, now paxos.Time) control.PeerStatus {
 	if p.hasDuplicate(now) {
 		s.Duplicate, s.SecondAddress = true, p.duplicate.String()
 	}
-	s.Refused = p.refused && !p.Silent
+	s.Refused = p.refused && t.verdictOn(s.Node) != group.Unknown
 	s.OtherKey = p.hasOtherKey(now) && !p.isForeign(now)
 	if p.isForeign(now) {
 		s.Foreign, s.Cluster = true, fmt.Sprintf("0x%016x", uint64(p.foreign.cluster))

@@ -48,9 +48,6 @@ func (c *recall) onStep(a *Actor, in []paxos.Message) {
 		if m.Kind != wire.KindWord || m.Token != uint64(a.Incarnation) || r.answered.Has(m.From) {
 			continue
 		}
-		if m.Flags&wire.FlagDiverged != 0 && a.Asks { // it asks again: D3
-			continue
-		}
 		r.answered |= paxos.SetOf(m.From)
 		joinEpoch := paxos.Epoch(m.Generation)
 		isLater := m.Sequence > a.Logged && m.Flags&wire.FlagValues == 0 // else it is recorded: W6
