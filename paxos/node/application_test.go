@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/storage"
 )
 
 // Each failed Restore doubles the time until the next snapshot.
@@ -27,7 +28,7 @@ func TestFailingRestoreBacksOff(t *testing.T) {
 
 // aheadDiary is a database that has more than its learner has delivered.
 type aheadDiary struct {
-	State
+	storage.DiskState
 	ahead *bool
 }
 
@@ -37,8 +38,9 @@ func (d aheadDiary) Ahead() bool { return *d.ahead }
 func TestNoSnapshotAheadOfTheLearner(t *testing.T) {
 	ahead := true
 	x := newExchange(t, cluster.StorageMemory, func(id paxos.NodeID, s *Spec) {
-		state := aheadDiary{s.States(id), &ahead}
-		s.States = func(paxos.NodeID) State { return state }
+		deliver := s.Deliver
+		s.Service = stubService{State: s.States(id), database: aheadDiary{ahead: &ahead},
+			deliver: func(d *paxos.Delivery) { deliver(id, d) }}
 	})
 	x.trims(5)
 	for range 2000 {

@@ -50,15 +50,14 @@ func newBenchNode(b *testing.B, f *cluster.File, endpoint string, port dataplane
 		b.Fatal(err)
 	}
 	c := Config{
-		File: f, Ports: []dataplane.Port{port}, Ways: map[string]Way{}, MTU: mem.DefaultMTU,
-		Now:  benchStart,
-		Draw: func() uint64 { drawn++; return drawn },
+		Spec:  Spec{File: f, Client: spec, Deliver: func(paxos.NodeID, *paxos.Delivery) {}},
+		Ports: []dataplane.Port{port}, Ways: map[string]Way{}, MTU: mem.DefaultMTU,
+		Now: benchStart, Draw: func() uint64 { drawn++; return drawn },
 		State: func(id uint16) (*statedir.State, error) {
 			return statedir.OpenState(dir, f.Cluster, f.Group, id)
 		},
-		WriteState: atOnce,
-		Sizes:      UsualSizes(), Client: spec, Deliver: func(paxos.NodeID, *paxos.Delivery) {},
-		Notice: func(Notice) {}, VoteDelay: voteDelay,
+		WriteState: atOnce, Sizes: UsualSizes(), Notify: func(Notice) {},
+		VoteDelay: voteDelay,
 	}
 	for _, e := range f.Endpoints() {
 		if e.Nodes[0].Endpoint != endpoint {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/logs"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/shell/statedir"
@@ -53,11 +54,9 @@ type sighting struct {
 func (n *Node) addDuplicates(c *Config) error {
 	d, name := &n.duplicates, fmt.Sprint("node ", c.Nodes[0])
 	d.due = math.MaxInt64
-	warn := c.warn
+	warn := logs.Warner(c.Log, c.Warn)
 	d.tell = wal.NewWork(name, "cannot log", func() error {
-		if warn != nil {
-			warn("%s", n.describeDuplicate(&d.telling))
-		}
+		warn("%s", n.describeDuplicate(&d.telling))
 		return nil
 	})
 	if len(n.roles.acceptors) == 0 {
@@ -84,7 +83,7 @@ func (n *Node) addDuplicates(c *Config) error {
 	}
 	d.mark = nil
 	n.yield()
-	c.warnf("%v", d.why)
+	c.warn("%v", d.why)
 	return file.Close()
 }
 

@@ -32,8 +32,8 @@ func newTwins(t *testing.T, keyed bool) *twins {
 		log := new(strings.Builder)
 		w.logs[paxos.NodeID(c.Nodes[0])] = log
 		c.Reports = true
-		c.Notice = func(n Notice) { w.notices[n.Node] = append(w.notices[n.Node], n) }
-		c.warn = func(format string, args ...any) { fmt.Fprintf(log, format+"\n", args...) }
+		c.Notify = func(n Notice) { w.notices[n.Node] = append(w.notices[n.Node], n) }
+		c.Warn = func(format string, args ...any) { fmt.Fprintf(log, format+"\n", args...) }
 	}
 	w.h = w.startAll()
 	w.awaitVerdict(control.Well, w.h[1:4]...)

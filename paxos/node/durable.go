@@ -87,7 +87,7 @@ func (r *acceptorRole) resumeDoubt(c *Config, id paxos.NodeID, old *wal.Recovery
 		return
 	}
 	r.Doubt()
-	c.warnf("%s", doubtWarning(id, old.Doubt()))
+	c.warn("%s", doubtWarning(id, old.Doubt()))
 }
 
 // logOf returns the log of a node. Its first role opens it, and its other roles follow at once.

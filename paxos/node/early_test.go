@@ -90,15 +90,18 @@ func newLonePath(t *testing.T, change func(*Config)) *lonePath {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, node := range f.Nodes {
 		p.ports[node.ID] = &tracedPort{path: p, id: dataplane.Peer(node.ID)}
-		c := Config{File: f, Nodes: []uint16{node.ID}, Ports: []dataplane.Port{p.ports[node.ID]},
-			Ways: map[string]Way{}, MTU: fakeport.MTU, oneProgram: true, Now: p.now,
-			Draw: random.Uint64, WriteState: atOnce, Sizes: UsualSizes(), Memory: offHeap(t),
-			VoteDelay: spinVoteDelay, Notice: func(Notice) {},
-			Client:  &ClientSpec{Sessions: 1, Outstanding: 2, MaxValue: 64, Source: p},
-			Observe: func(s Stepped) { p.trace = append(p.trace, s.Role.String()) },
+		c := Config{
+			Spec: Spec{File: f, Nodes: []uint16{node.ID},
+				Client:  &ClientSpec{Sessions: 1, Outstanding: 2, MaxValue: 64, Source: p},
+				Observe: func(s Stepped) { p.trace = append(p.trace, s.Role.String()) }},
+			Ports: []dataplane.Port{p.ports[node.ID]}, Ways: map[string]Way{},
+			MTU: fakeport.MTU, oneProgram: true, Now: p.now, Draw: random.Uint64,
+			WriteState: atOnce, Sizes: UsualSizes(), Memory: offHeap(t),
+			VoteDelay: spinVoteDelay, Notify: func(Notice) {},
 			State: func(id uint16) (*statedir.State, error) {
 				return statedir.OpenState(dir, f.Cluster, f.Group, id)
-			}}
+			},
+		}
 		for _, e := range f.Endpoints() {
 			if id := e.Nodes[0].ID; id != node.ID {
 				c.Ways[e.Key] = Way{Peer: dataplane.Peer(id)}

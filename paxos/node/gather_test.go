@@ -56,14 +56,15 @@ func newMesh(t testing.TB, mtu, size int, change func(*Config)) *mesh {
 	}
 	for i, port := range openMesh(t, len(f.Nodes), mtu) {
 		c := Config{
-			File: f, Nodes: []uint16{uint16(i + 1)}, Ports: []dataplane.Port{port}, MTU: mtu,
-			Ways: map[string]Way{}, Now: r.now, Draw: func() uint64 { drawn++; return drawn },
-			Memory: offHeap(t), Level: paxos.Level{Library: paxos.LibraryLevel},
+			Spec: Spec{File: f, Nodes: []uint16{uint16(i + 1)}, Deliver: r.deliver,
+				Client: &ClientSpec{Sessions: 1, Outstanding: 64, MaxValue: size, Source: r}},
+			Ports: []dataplane.Port{port}, MTU: mtu, Ways: map[string]Way{}, Now: r.now,
+			Draw: func() uint64 { drawn++; return drawn }, Memory: offHeap(t),
+			LibraryLevel: paxos.LibraryLevel,
 			State: func(id uint16) (*statedir.State, error) {
 				return statedir.OpenState(dir, f.Cluster, f.Group, id)
 			},
-			WriteState: atOnce, Sizes: UsualSizes(), Deliver: r.deliver, Notice: func(Notice) {},
-			Client: &ClientSpec{Sessions: 1, Outstanding: 64, MaxValue: size, Source: r},
+			WriteState: atOnce, Sizes: UsualSizes(), Notify: func(Notice) {},
 		}
 		for k, e := range f.Endpoints() {
 			if k != i {

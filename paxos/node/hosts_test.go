@@ -94,12 +94,17 @@ func (w *internet) startAll() (all [5]*roamingHost) {
 func (w *internet) start(h *roamingHost, at uint16) *roamingHost {
 	h.stepped = map[paxos.Incarnation]bool{}
 	h.Plug(h.id, at)
-	c := Config{File: w.File, Nodes: []uint16{h.id},
-		Ports: []dataplane.Port{&h.Port},
-		Ways:  map[string]Way{}, MTU: fakeport.MTU, Now: w.Now, Draw: w.Random.Uint64, Keys: w.Keys,
-		Started: uint64(w.Now/1e6) + h.ahead, WriteState: atOnce, Notice: func(Notice) {},
-		Memory:    offHeap(w.T),
-		AllowGaps: true,
+	c := Config{
+		Spec: Spec{File: w.File, Nodes: []uint16{h.id}, AllowGaps: true,
+			Observe: func(s Stepped) {
+				for i := range s.In {
+					h.stepped[s.In[i].FromIncarnation] = true
+				}
+			}},
+		Ports: []dataplane.Port{&h.Port}, Ways: map[string]Way{}, MTU: fakeport.MTU,
+		Now: w.Now, Draw: w.Random.Uint64, Keys: w.Keys,
+		Started: uint64(w.Now/1e6) + h.ahead, WriteState: atOnce, Notify: func(Notice) {},
+		Memory: offHeap(w.T),
 		Sizes: Sizes{Inbox: 256, Outbox: 1024, Arena: 1 << 18, Queue: 1 << 16, Rounds: 1 << 12,
 			ProposerBytes: 1 << 17, LogMemory: 1 << 17, LogSegment: segmentBytes},
 		LogWaits: func(*wal.Log) {},
@@ -113,11 +118,7 @@ func (w *internet) start(h *roamingHost, at uint16) *roamingHost {
 			}
 			return s, err
 		},
-		Observe: func(s Stepped) {
-			for i := range s.In {
-				h.stepped[s.In[i].FromIncarnation] = true
-			}
-		}}
+	}
 	if h.id == 4 {
 		c.Client = &ClientSpec{Sessions: 1, Outstanding: 1, MaxValue: 4000, Source: &trickle{},
 			Patient: true}

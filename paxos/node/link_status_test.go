@@ -53,12 +53,15 @@ func newTrio(t *testing.T) *trio {
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range c.rigs {
 		r := &rig{t: t, ports: map[string]*fakeport.Port{}, now: 1e9}
-		cfg := Config{File: f, Nodes: []uint16{uint16(i + 1)}, Ways: map[string]Way{},
-			MTU: fakeport.MTU, oneProgram: true, Now: r.now, Draw: random.Uint64,
-			WriteState: atOnce, Sizes: UsualSizes(), Memory: offHeap(t), Notice: func(Notice) {},
+		cfg := Config{
+			Spec: Spec{File: f, Nodes: []uint16{uint16(i + 1)}},
+			Ways: map[string]Way{}, MTU: fakeport.MTU, oneProgram: true, Now: r.now,
+			Draw: random.Uint64, WriteState: atOnce, Sizes: UsualSizes(), Memory: offHeap(t),
+			Notify: func(Notice) {},
 			State: func(id uint16) (*statedir.State, error) {
 				return statedir.OpenState(dir, f.Cluster, f.Group, id)
-			}}
+			},
+		}
 		if i == 0 {
 			cfg.Client = &ClientSpec{Sessions: 1, Outstanding: 1, MaxValue: 4000, Source: &bulky{},
 				Patient: true}

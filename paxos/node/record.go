@@ -26,7 +26,7 @@ func (n *Node) prepareRecords(c *Config, states []*statedir.State) error {
 			return fmt.Errorf("node %d: %w", c.Nodes[i], err)
 		}
 		err := s.Repair(f, func(format string, args ...any) {
-			c.warnf("node %d: %s", c.Nodes[i], fmt.Sprintf(format, args...))
+			c.warn("node %d: %s", c.Nodes[i], fmt.Sprintf(format, args...))
 		})
 		if err != nil {
 			return fmt.Errorf("node %d: %w", c.Nodes[i], err)

@@ -36,7 +36,7 @@ func newOutage(t *testing.T, seed uint64, keyed bool) *outage {
 		c.Deliver = func(paxos.NodeID, *paxos.Delivery) {}
 		c.States = func(paxos.NodeID) State { return &diary{} }
 		c.Takes = func(int) bool { return !o.refusing.Has(paxos.NodeID(c.Nodes[0])) }
-		c.Notice = func(n Notice) {
+		c.Notify = func(n Notice) {
 			if n.Event.Kind >= paxos.EventPeerLost {
 				o.told[c.Nodes[0]] = append(o.told[c.Nodes[0]], n.Event)
 			}

@@ -203,12 +203,15 @@ func openNode(t *testing.T, change func(f *cluster.File, c *Config)) *rig {
 	f := rigFile(t)
 	dir := t.TempDir()
 	drawn := uint64(0)
-	c := Config{File: f, Nodes: []uint16{3, 4, 5, 6}, MTU: fakeport.MTU, Now: 1, Memory: offHeap(t),
-		Draw: func() uint64 { drawn++; return drawn }, WriteState: atOnce, Sizes: UsualSizes(),
-		Notice: func(Notice) {}, oneProgram: true,
+	c := Config{
+		Spec: Spec{File: f, Nodes: []uint16{3, 4, 5, 6}},
+		MTU:  fakeport.MTU, Now: 1, Memory: offHeap(t),
+		Draw: func() uint64 { drawn++; return drawn }, WriteState: atOnce,
+		Sizes: UsualSizes(), Notify: func(Notice) {}, oneProgram: true,
 		State: func(id uint16) (*statedir.State, error) {
 			return statedir.OpenState(dir, f.Cluster, f.Group, id)
-		}}
+		},
+	}
 	change(f, &c)
 	n, err := New(c)
 	if err != nil {

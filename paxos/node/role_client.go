@@ -59,7 +59,7 @@ func (c *timedClient) Step(_ paxos.Time, in []paxos.Message, out *paxos.Outbox) 
 
 // addClient adds nothing for a client that has no values to submit.
 func (n *Node) addClient(c *Config, l *localNode, s *statedir.State) error {
-	spec, f := c.Client, c.File
+	spec, f := c.clientSpec(), c.File
 	if spec == nil {
 		return nil
 	}

@@ -39,7 +39,10 @@ func TestSnapshotWithoutSpaceIsAFullDisk(t *testing.T) {
 		}
 		return transfer.OpenScratch(dir)
 	}
-	c := Config{File: n.file, Scratch: scratch, Draw: x.random.Uint64}
+	c := Config{
+		Spec:    Spec{File: n.file},
+		Scratch: scratch, Draw: x.random.Uint64,
+	}
 	x.roleOf(7).transfer = n.newTransfer(&c, 7, x.diaries[7], nil)
 	x.trims(5)
 	x.wantFullDisk(&failure, 5, 7)

@@ -30,7 +30,7 @@ func TestExperimentSlipIsNamed(t *testing.T) {
 		w.File = &other
 		var logged []string
 		w.change = func(c *Config) {
-			c.Notice = func(n Notice) { logged = append(logged, n.Event.String()) }
+			c.Notify = func(n Notice) { logged = append(logged, n.Event.String()) }
 		}
 		client := w.start(w.disk(4), 4)
 		for _, server := range h[1:4] {

@@ -88,9 +88,9 @@ func TestExpiryOfPartsIsRestored(t *testing.T) {
 			t.Fatalf("the replicas differ after value %d", i)
 		}
 		var state bytes.Buffer
-		must(t, original.Checkpoint()(&state))
+		must(t, original.service.Checkpoint()(&state))
 		restored.applier.deadlines.partsAt.Store(0)
-		must(t, restored.Restore(&state))
+		must(t, restored.service.Restore(&state))
 		if restored.applier.deadlines.partsAt.Load() != original.applier.deadlines.partsAt.Load() {
 			t.Fatalf("the replicas want different ticks after value %d", i)
 		}

@@ -130,7 +130,7 @@ func TestPlainClientsAreIgnored(t *testing.T) {
 	replica := wire.ForCommands(wire.MakeClientID(1, 7))
 	plain := wire.MakeClientID(1, uint64(replica)<<6) // draws the same number
 	deliver := func(from paxos.ClientID, level uint32, data ...byte) {
-		c.deliver(0, &paxos.Delivery{Client: from, Level: paxos.Level{Library: level}, Data: data})
+		c.deliver(&paxos.Delivery{Client: from, Level: paxos.Level{Library: level}, Data: data})
 	}
 	deliver(plain, wire.LevelCommands-1, kindCommand, 'a')
 	for kind := range byte(8) {
@@ -151,7 +151,7 @@ func TestIgnoredValuesAreCounted(t *testing.T) {
 	c.init(config.File, m)
 	w.init(config, &c.applier)
 	for _, value := range [][]byte{[]byte("text"), {}, {kindRead}, {kindCommand, 'x'}} {
-		c.deliver(0, &paxos.Delivery{Client: 7, Data: value})
+		c.deliver(&paxos.Delivery{Client: 7, Data: value})
 	}
 	c.applier.drain()
 	if got := w.bareStatus().IgnoredValues; got != 2 || len(m.lines) != 1 {

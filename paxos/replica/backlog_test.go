@@ -87,7 +87,7 @@ func (l *loaded) round(n int, transit time.Duration) (sent int) {
 
 func (l *loaded) deliverAll() {
 	for i := range l.sent {
-		l.core.deliver(0, &l.sent[i])
+		l.core.deliver(&l.sent[i])
 	}
 	l.sent = nil
 }
@@ -203,11 +203,11 @@ func TestLaggingReplicaSaysSo(t *testing.T) {
 	l := newLoaded(t, 10*time.Millisecond)
 	l.settle(3, 0)
 	isStalled := func() bool {
-		_, flags := l.core.reads.callee.Limit(l.now)
+		_, flags := l.core.service.callee.Limit(l.now)
 		return flags&call.Stalled != 0
 	}
 	for range 2 * maxStretches {
-		l.core.deliver(0, &paxos.Delivery{Sequence: 1, Data: callsOf(1, "abc"),
+		l.core.deliver(&paxos.Delivery{Sequence: 1, Data: callsOf(1, "abc"),
 			Level: paxos.Level{Library: wire.LevelCalls}})
 	}
 	if _, sent := l.offer(1, 0); sent != 1 || !isStalled() {
@@ -225,9 +225,9 @@ func TestUnobservedBacklogIsShort(t *testing.T) {
 	l := newLoaded(t, time.Microsecond)
 	for range 2 * maxStretches * stretchCommands {
 		l.core.applier.drain()
-		l.core.deliver(0, &paxos.Delivery{Sequence: 1, Data: []byte{kindCommand}})
+		l.core.deliver(&paxos.Delivery{Sequence: 1, Data: []byte{kindCommand}})
 	}
-	if n := l.core.reads.callee.backlog().ahead(); n > stretchCommands {
+	if n := l.core.service.callee.backlog().ahead(); n > stretchCommands {
 		t.Errorf("the backlog has %d commands", n)
 	}
 }

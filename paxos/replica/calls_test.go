@@ -30,14 +30,15 @@ func callsOf(caller uint64, letters string) []byte {
 func newCallee(m Machine) *core {
 	c := &core{}
 	c.init(cluster.New(), m)
-	c.reads.ServeCalls(1, call.MaxValue)
+	c.service.client.MaxValue = call.MaxValue
+	c.service.serveCalls(1)
 	return c
 }
 
 // take delivers and applies values. It returns the answers: a status, and the result.
 func (c *core) take(level uint32, values ...[]byte) (answers []string) {
 	for _, v := range values {
-		c.deliver(0, &paxos.Delivery{Sequence: 1, Level: paxos.Level{Library: level}, Data: v})
+		c.deliver(&paxos.Delivery{Sequence: 1, Level: paxos.Level{Library: level}, Data: v})
 	}
 	c.applier.drain()
 	c.applier.callers.answers.takeWhile(func(r record) bool {
@@ -84,7 +85,7 @@ func TestResultIsLostBehindADatabase(t *testing.T) {
 	for i, m := range []*ledger{{}, {lines: []string{"0:a"}}} {
 		c, f := newCallee(m), cluster.New()
 		f.Storage = cluster.StorageWAL
-		must(t, c.applier.openDatabase(m, f))
+		must(t, c.applier.openDatabase(f))
 		answers := c.take(wire.LevelCalls, callsOf(1, "ab"), callsOf(1, "a"))
 		want := []string{"[1:a 1:b 1:a] [0:a 1:b]", "[3: 1:b 3:] [0:a 1:b]"}[i]
 		if got := fmt.Sprint(answers, m.lines); got != want {
@@ -101,7 +102,7 @@ func TestResultIsLostBehindADatabase(t *testing.T) {
 		c.applier.drain()
 		must(t, write(&b))
 		restarted := newCallee(m)
-		must(t, restarted.applier.openDatabase(m, f))
+		must(t, restarted.applier.openDatabase(f))
 		must(t, restarted.applier.restore(&b))
 		if got := restarted.take(wire.LevelCalls, callsOf(1, "b")); fmt.Sprint(got) != "[1:b]" {
 			t.Errorf("after a restart the answer is %q", got)
@@ -115,7 +116,7 @@ func TestResultIsLostBehindADatabase(t *testing.T) {
 func TestFailedDatabaseAnswersNothing(t *testing.T) {
 	m := &ledger{err: io.ErrShortWrite}
 	c := newCallee(m)
-	must(t, c.applier.openDatabase(m, cluster.New()))
+	must(t, c.applier.openDatabase(cluster.New()))
 	if answers := c.take(wire.LevelCalls, callsOf(1, "ab")); answers != nil || len(m.lines) != 1 {
 		t.Errorf("the answers are %q, after %q", answers, m.lines)
 	}
@@ -145,7 +146,7 @@ func TestWaitingCallsAreBounded(t *testing.T) {
 	c := newCallee(&journal{})
 	for range 2 {
 		for range 2 * maxCallValues {
-			c.reads.callee.Submit(callsOf(1, ""), &call.Server{})
+			c.service.callee.Submit(callsOf(1, ""), &call.Server{})
 		}
 		var waiting []*request
 		for r := c.queue.collect(); r != nil; r = r.next {

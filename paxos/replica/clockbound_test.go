@@ -19,7 +19,7 @@ func TestClockBoundCountsFromSending(t *testing.T) {
 	var c core
 	c.init(cluster.New(), &journal{})
 	deliver := func(from paxos.ClientID) {
-		c.deliver(0, &paxos.Delivery{Client: from, Sequence: 1, Time: 5000 * ms})
+		c.deliver(&paxos.Delivery{Client: from, Sequence: 1, Time: 5000 * ms})
 	}
 	c.queue.sequences[1] = 1
 	c.queue.sessions[1].Client = ours

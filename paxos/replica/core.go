@@ -5,6 +5,7 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/call"
+	"wirepaxos/paxos/node"
 )
 
 // core is a replica without its node and without goroutines.
@@ -13,6 +14,7 @@ type core struct {
 	reads   reads
 	applier applier
 	digests digests
+	service service
 
 	checksClients bool // false: the owner delivers only the values of replicas
 }
@@ -24,9 +26,14 @@ func (c *core) init(f *cluster.File, m Machine) {
 	c.reads.follow(0)
 	c.reads.ticker.init()
 	c.reads.clock.init()
+	c.service = service{feeder: &c.applier.feeder, core: c, queue: &c.queue, reads: &c.reads}
+	c.service.client = node.ClientSpec{
+		Source: &c.queue, Sessions: 1, Outstanding: outstanding,
+		MaxValue: wire.LargestValue(node.MTU(f), int(f.MaxValue)),
+		Reopen:   true, Patient: true, Commands: true}
 	c.digests = digests{applier: &c.applier, queue: &c.queue, start: func(f func()) { go f() }}
 	if verified, ok := m.(VerifiedMachine); ok {
-		c.digests.machine, c.reads.verified = verified, &c.digests
+		c.digests.machine, c.service.verified = verified, &c.digests
 	}
 }
 
@@ -39,7 +46,7 @@ func (c *core) begin(prompt func()) {
 }
 
 // deliver runs on the loop.
-func (c *core) deliver(_ paxos.NodeID, d *paxos.Delivery) {
+func (c *core) deliver(d *paxos.Delivery) {
 	c.applier.events.nameHistory()
 	slot := c.queue.delivered(d)
 	if slot != notOurs {

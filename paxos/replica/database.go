@@ -48,8 +48,13 @@ type database struct {
 	stops   chan struct{} // closed at a failure
 }
 
-// openDatabase reads the position of a DiskMachine. Call it before anything runs.
-func (a *applier) openDatabase(m DiskMachine, f *cluster.File) (err error) {
+// openDatabase reads the position of the state machine, if that is a DiskMachine. Call it before
+// anything runs.
+func (a *applier) openDatabase(f *cluster.File) (err error) {
+	m, ok := a.machine.(DiskMachine)
+	if !ok {
+		return nil
+	}
 	a.database.disk = m
 	a.database.stops = make(chan struct{})
 	a.database.starting = f.Storage == cluster.StorageWAL
@@ -151,8 +156,6 @@ func readPosition(r io.Reader) (position uint64, rest io.Reader, omitted bool, e
 
 // diskState is the feeder of a DiskMachine, as the node sees it.
 type diskState struct{ *feeder }
-
-var _ storage.DiskState = diskState{}
 
 // Ahead implements storage.DiskState.
 func (s diskState) Ahead() bool { return s.to.database.ahead.Load() }

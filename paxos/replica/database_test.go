@@ -266,7 +266,7 @@ func started(t *testing.T, m Machine, disk *ledger, commands int) (*core, diskSt
 	c, f := &core{}, cluster.New()
 	f.Storage, disk.lines = cluster.StorageWAL, make([]string, commands)
 	c.init(f, m)
-	must(t, c.applier.openDatabase(disk, f))
+	must(t, c.applier.openDatabase(f))
 	c.begin(func() {})
 	return c, diskState{&c.applier.feeder}
 }
@@ -286,8 +286,8 @@ func TestDatabaseAheadIsWithheld(t *testing.T) {
 	m := &digestedLedger{}
 	c, s := started(t, m, &m.ledger, 2)
 	for n := 1; n <= 2; n++ {
-		c.deliver(0, &paxos.Delivery{Client: 7, Data: []byte{kindCommand, 'x'}})
-		c.deliver(0, &paxos.Delivery{Client: 7, Data: []byte{kindVerify, 0}})
+		c.deliver(&paxos.Delivery{Client: 7, Data: []byte{kindCommand, 'x'}})
+		c.deliver(&paxos.Delivery{Client: 7, Data: []byte{kindVerify, 0}})
 		c.applier.drain()
 		if s.Ahead() != (n == 1) || m.digests != n-1 || m.applies.Load() != 0 {
 			t.Errorf("after %d commands: ahead %v, %d digests", n, s.Ahead(), m.digests)

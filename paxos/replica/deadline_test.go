@@ -66,7 +66,7 @@ func feedLog(p *Passive, log string) {
 		if command != "" {
 			d.Data = append([]byte{kindCommand}, command...)
 		}
-		p.Deliver(&d)
+		p.service.Deliver(&d)
 	}
 }
 
@@ -80,18 +80,18 @@ func TestExpireFollowsTheLog(t *testing.T) {
 		"0:2562047h47m16.854775807s 9: 9:a": "2562047h47m16.854775807s a",
 	} {
 		m := &alarms{}
-		p := NewPassive(cluster.New(), m, nil, nil)
+		p := newPassive(cluster.New(), m)
 		feedLog(p, log)
 		p.Apply()
 		restored := &alarms{}
-		p = NewPassive(cluster.New(), restored, nil, nil)
+		p = newPassive(cluster.New(), restored)
 		for entry := range strings.FieldsSeq(log) {
 			feedLog(p, entry)
 			var snapshot bytes.Buffer
-			must(t, p.Checkpoint()(&snapshot))
+			must(t, p.service.Checkpoint()(&snapshot))
 			restored = &alarms{}
-			p = NewPassive(cluster.New(), restored, nil, nil)
-			must(t, p.Restore(&snapshot))
+			p = newPassive(cluster.New(), restored)
+			must(t, p.service.Restore(&snapshot))
 		}
 		if strings.Join(m.History, " ") != want || !slices.Equal(m.History, restored.History) {
 			t.Errorf("%s: got %q, and with snapshots %q", log, m.History, restored.History)
@@ -102,7 +102,7 @@ func TestExpireFollowsTheLog(t *testing.T) {
 // The loop leaves Expire to the goroutine, and only a near deadline wakes it.
 func TestLoopNeverExpires(t *testing.T) {
 	m, wakes := &alarms{}, 0
-	p := NewPassive(cluster.New(), m, nil, nil)
+	p := newPassive(cluster.New(), m)
 	hook := p.Share(func() int64 { return 0 }, func() { wakes++ })
 	feedLog(p, "0:1h 0:1ms 0:1s 2:a")
 	hook.Cycle(0)
@@ -125,8 +125,7 @@ func TestDatabaseReplaysTicks(t *testing.T) {
 	for stop := range log {
 		m := alarmsOnDisk{&alarms{}}
 		for _, entries := range [][]string{log[:stop], log} {
-			p := NewPassive(f, m, nil, nil)
-			must(t, p.applier.openDatabase(m, f))
+			p := newPassive(f, m)
 			for i, entry := range entries {
 				if len(entries) > stop && i < stop && !p.applier.mayBeAhead() {
 					t.Errorf("a database with %d entries is compared after %d", stop, i)
@@ -231,4 +230,11 @@ func TestAdvanceClock(t *testing.T) {
 		new(Replica).AdvanceClock(ctx, 1) == nil {
 		t.Error("the clock goes back, overflows, or jumps outside a test")
 	}
+}
+
+// newPassive returns a running replica of a state machine in memory.
+func newPassive(f *cluster.File, m Machine) *Passive {
+	p, _ := NewPassive(f, m, nil, nil) // only a database fails
+	p.Begin()
+	return p
 }

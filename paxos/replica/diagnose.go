@@ -35,7 +35,7 @@ func (r *Replica) askLoop() (text string) {
 		client := r.process.Clients()[0]
 		text = client.Trouble(r.queue.now)
 		if !client.Stopped() {
-			text = r.reads.explain(text)
+			text = r.service.explain(text)
 		}
 		text = r.process.WithLinkFaults(dataplane.Now(), text)
 	})

@@ -178,7 +178,7 @@ func (r *Replica) attendEvents() error {
 	return nil
 }
 
-// KeepsEvents implements app.Publisher.
+// KeepsEvents implements storage.Service.
 func (f *feeder) KeepsEvents() bool { return f.to.events.kept != nil }
 
 // close releases the ring, once the loop and the applier have ended.

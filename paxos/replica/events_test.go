@@ -351,7 +351,7 @@ func TestExpireEmits(t *testing.T) {
 	c := newCallee(&ringing{})
 	c.applier.openDeadlines()
 	for _, at := range []paxos.Time{0, 5e9} {
-		c.deliver(0, &paxos.Delivery{Sequence: 1, Time: at, Data: []byte("\x011s")})
+		c.deliver(&paxos.Delivery{Sequence: 1, Time: at, Data: []byte("\x011s")})
 	}
 	c.applier.drain()
 	if got := c.applier.events.count; got != 1 {

@@ -47,7 +47,8 @@ func forReadsAndQueries(t *testing.T, name string, test func(*testing.T, *onDisk
 				ballot: wire.MakeBallot(1, 1), inbox: make([]paxos.Message, 0, 64)}
 			d.out.Log = make([]paxos.Record, 0, 16)
 			d.applier.machine = &d.machine
-			d.ServeCalls(1, call.MaxValue)
+			d.service.client.MaxValue = call.MaxValue
+			d.service.serveCalls(1)
 			d.run(5)
 			test(t, d)
 		})
@@ -57,7 +58,7 @@ func forReadsAndQueries(t *testing.T, name string, test func(*testing.T, *onDisk
 func (d *onDisks) read() {
 	d.began++
 	if d.remote {
-		d.callee.Query(callsOf(uint64(d.began), "a"), false)
+		d.service.callee.Query(callsOf(uint64(d.began), "a"), false)
 	} else {
 		d.add(newRead(func() { d.machine.Query(nil) }))
 	}
@@ -151,7 +152,7 @@ func TestWaitForTheDiskLeaseMakesNoEntry(t *testing.T) {
 			d.reachable = wire.SetOf(1) | wire.SetOf(3) // a bare quorum
 			d.leased = 0
 			d.readFor(diskMs)
-			if _, flags := d.callee.Limit(d.now); flags&call.Stalled != 0 {
+			if _, flags := d.service.callee.Limit(d.now); flags&call.Stalled != 0 {
 				t.Error("the replica sends its callers elsewhere")
 			}
 			d.leased = allAcceptors
@@ -269,12 +270,12 @@ func TestLateReadIsExplained(t *testing.T) {
 	forReadsAndQueries(t, "lease", func(t *testing.T, d *onDisks) {
 		d.leased = 0
 		d.readFor(100)
-		if text := d.explain(""); strings.Contains(text, "disks") == d.remote {
+		if text := d.service.explain(""); strings.Contains(text, "disks") == d.remote {
 			t.Errorf("the diagnosis is %q", text)
 		}
 		d.leased = allAcceptors
-		if d.run(2 * readTimeoutMs); d.explain("") != "" {
-			t.Errorf("after the wait the diagnosis is %q", d.explain(""))
+		if d.run(2 * readTimeoutMs); d.service.explain("") != "" {
+			t.Errorf("after the wait the diagnosis is %q", d.service.explain(""))
 		}
 	})
 }

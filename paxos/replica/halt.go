@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"wirepaxos/paxos/internal/shell/frozen"
-	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/node"
 )
 
@@ -121,9 +120,7 @@ func (r *Replica) abort(err error) error {
 	return err
 }
 
-var _ storage.Cancelable = (*feeder)(nil)
-
-// Canceled implements storage.Cancelable.
+// Canceled implements storage.Service.
 func (f *feeder) Canceled() error {
 	select {
 	case <-f.to.canceled:

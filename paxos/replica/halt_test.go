@@ -152,7 +152,7 @@ func TestCancelEndsReplay(t *testing.T) {
 	close(c.applier.canceled)
 	command := append([]byte{kindCommand}, make([]byte, 60_000)...)
 	for range 2 * ringBytes / len(command) {
-		c.deliver(0, &paxos.Delivery{Sequence: 1, Data: command})
+		c.deliver(&paxos.Delivery{Sequence: 1, Data: command})
 	}
 	if err := c.applier.feeder.Canceled(); !errors.Is(err, frozen.ErrEnded) {
 		t.Errorf("the journal learns %v", err)

@@ -107,7 +107,7 @@ func TestQueryThatPanics(t *testing.T) {
 	c := newCallee(&counted{})
 	var why any
 	c.applier.callers.panicked = func(v any) { why = v }
-	c.reads.callee.Query(append(callsOf(1, ""), "\x06\x00\x00\x00\x01panic"...), true)
+	c.service.callee.Query(append(callsOf(1, ""), "\x06\x00\x00\x00\x01panic"...), true)
 	answers := c.take(wire.LevelCalls, callsOf(2, "a"))
 	if fmt.Sprint(answers) != "[7: 1:0]" || why != "a bug" {
 		t.Errorf("the answers are %q, after the panic %v", answers, why)
@@ -139,10 +139,10 @@ func TestQueryLeavesNoTrace(t *testing.T) {
 		m := &batched{}
 		c := newCallee(m)
 		c.take(wire.LevelCalls, callsOf(1, ""))
-		c.deliver(0, &paxos.Delivery{Sequence: 1, Level: paxos.Level{Library: wire.LevelCalls},
+		c.deliver(&paxos.Delivery{Sequence: 1, Level: paxos.Level{Library: wire.LevelCalls},
 			Data: callsOf(1, "ab")})
 		if i == 1 {
-			c.reads.callee.Query(callsOf(2, "q"), true)
+			c.service.callee.Query(callsOf(2, "q"), true)
 		}
 		c.take(wire.LevelCalls, callsOf(1, "c"))
 		must(t, c.applier.freeze()(&states[i]))
@@ -159,7 +159,7 @@ func TestQueryLeavesNoTrace(t *testing.T) {
 func TestQueriesLeaveSpaceInTheRing(t *testing.T) {
 	c := newCallee(&counted{})
 	for range ringBytes / call.HeadSize {
-		c.reads.callee.Query(callsOf(1, "q"), true)
+		c.service.callee.Query(callsOf(1, "q"), true)
 	}
 	if !c.applier.feeder.takes(paxos.MaxValueBytes) {
 		t.Error("the ring is full")
@@ -171,8 +171,9 @@ func TestQueriesLeaveSpaceInTheRing(t *testing.T) {
 func TestQueriesWaitForTheirReadIndex(t *testing.T) {
 	f, m := newFeedReads(), &batched{}
 	f.applier.machine = m
-	f.ServeCalls(1, call.MaxValue)
-	query := func(letters string) { f.callee.Query(callsOf(1, letters), false) }
+	f.service.client.MaxValue = call.MaxValue
+	f.service.serveCalls(1)
+	query := func(letters string) { f.service.callee.Query(callsOf(1, letters), false) }
 	ran := func(want int, when string) {
 		t.Helper()
 		if len(m.seen) != want {
@@ -211,26 +212,27 @@ func TestQueriesWaitForTheirReadIndex(t *testing.T) {
 func TestReplicaSaysThatItIsStalled(t *testing.T) {
 	f := newFeedReads()
 	f.applier.machine = &batched{}
-	f.ServeCalls(1, call.MaxValue)
+	f.service.client.MaxValue = call.MaxValue
+	f.service.serveCalls(1)
 	says := func(after paxos.Time, want bool, when string) {
 		t.Helper()
 		f.now += after
-		if _, flags := f.callee.Limit(f.now); (flags&call.Stalled != 0) != want {
+		if _, flags := f.service.callee.Limit(f.now); (flags&call.Stalled != 0) != want {
 			t.Errorf("the flags are %b %s", flags, when)
 		}
 	}
-	f.callee.Query(callsOf(1, "a"), false)
+	f.service.callee.Query(callsOf(1, "a"), false)
 	f.step()
 	says(0, false, "at once")
 	says(quorumTimeouts*f.timeout, true, "without a quorum")
 	f.step(f.answer(0))
 	says(2*stalledNs, false, "when idle")
-	f.callee.Query(callsOf(1, "b"), true)
+	f.service.callee.Query(callsOf(1, "b"), true)
 	says(stalledNs, false, "at the first sight of a record")
 	says(stalledNs, true, "behind a slow record")
 	f.step()
 	says(0, false, "after it")
-	f.SetCutOff(true)
+	f.service.SetCutOff(true)
 	says(0, true, "while it is cut off from the leader")
 }
 
@@ -258,11 +260,12 @@ func TestLongResultsAtOnce(t *testing.T) {
 func TestQueriesAllocateNothing(t *testing.T) {
 	f := newFeedReads()
 	f.applier.machine = &batched{seen: make([]byte, 0, 1000)}
-	f.ServeCalls(1, call.MaxValue)
+	f.service.client.MaxValue = call.MaxValue
+	f.service.serveCalls(1)
 	value, answer := callsOf(1, "a"), make([]paxos.Message, 1)
 	allocations := testing.AllocsPerRun(200, func() {
 		value[10]++ // the next sequence
-		f.callee.Query(value, false)
+		f.service.callee.Query(value, false)
 		f.step()
 		answer[0] = f.answer(0)
 		f.step(answer...)
@@ -277,20 +280,21 @@ func TestQueriesAllocateNothing(t *testing.T) {
 func TestQueriesLeaveTheRingToARestore(t *testing.T) {
 	for _, refusal := range []error{nil, ErrClosed} {
 		f := newFeedReads()
-		f.ServeCalls(1, call.MaxValue)
+		f.service.client.MaxValue = call.MaxValue
+		f.service.serveCalls(1)
 		f.l.Quarantine()
 		if refusal != nil {
 			f.queue.prompt = func() {}
 			f.queue.refuse(byState, refusal, true)
 		}
 		f.step()
-		f.callee.Query(callsOf(1, "a")[:call.HeadSize], true)
+		f.service.callee.Query(callsOf(1, "a")[:call.HeadSize], true)
 		if f.applier.ring.pending() {
 			t.Errorf("with the refusal %v, the loop has written to the ring", refusal)
 		}
 		var restore sync.WaitGroup
 		restore.Go(func() { f.applier.feeder.do(func() {}) })
-		f.callee.Limit(f.now) // for the race detector
+		f.service.callee.Limit(f.now) // for the race detector
 		restore.Wait()
 	}
 }

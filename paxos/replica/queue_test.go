@@ -122,7 +122,7 @@ func TestResultOfLostSession(t *testing.T) {
 // A replica that installed a snapshot abandons the commands in that state, and no others.
 func TestStateHasSomeCommands(t *testing.T) {
 	f, reads := newFeed(t), newFeedReads()
-	reads.queue = f.q
+	reads.queue, reads.service.queue = f.q, f.q
 	instance := paxos.Instance(0)
 	deliver := func() { // what the client has just sent
 		for _, m := range f.out.Now {
@@ -141,7 +141,8 @@ func TestStateHasSomeCommands(t *testing.T) {
 	f.q.add(later)
 	f.step()
 	f.q.jumped.Store(true)
-	if reads.Read(f.now, reads.l, f.out); there.err != errLost || later.err != nil {
+	reads.service.Read(f.now, reads.l, f.out)
+	if there.err != errLost || later.err != nil {
 		t.Errorf("a command in the state: %v; one behind it: %v", there.err, later.err)
 	}
 	if f.deliver(id, 2) != later {

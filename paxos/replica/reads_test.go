@@ -14,11 +14,12 @@ import (
 // feedReads steps the reads of a replica and its learner by hand.
 type feedReads struct {
 	reads
-	l     *paxos.Learner
-	out   *paxos.Outbox
-	now   paxos.Time
-	token uint64 // of the last question
-	links link.Table
+	service service
+	l       *paxos.Learner
+	out     *paxos.Outbox
+	now     paxos.Time
+	token   uint64 // of the last question
+	links   link.Table
 }
 
 func newFeedReads() *feedReads {
@@ -37,6 +38,7 @@ func newFeedReadsOf(members paxos.Members, leaderTimeout paxos.Time) *feedReads 
 	f.prompt, f.queue.prompt = func() {}, func() { panic("the loop would wait for a lock") }
 	f.applier.init(&journal{}, f.queue)
 	f.applier.initEvents(cluster.New())
+	f.service = service{feeder: &f.applier.feeder, queue: f.queue, reads: &f.reads}
 	return f
 }
 
@@ -44,7 +46,7 @@ func (f *feedReads) step(in ...paxos.Message) (due paxos.Time) {
 	f.now += 1e6
 	f.out.Reset()
 	f.l.Step(f.now, in, f.out)
-	due = f.Read(f.now, f.l, f.out)
+	due = f.service.Read(f.now, f.l, f.out)
 	for _, m := range f.out.Now {
 		if m.Kind == wire.KindRead {
 			f.token = m.Token
@@ -107,7 +109,7 @@ func TestReadsWaitForRoom(t *testing.T) {
 	f.step()
 	f.applier.feeder.head += ringBytes - reserve + 8
 	f.l.Step(f.now, []paxos.Message{f.answer(0)}, f.out)
-	if due := f.Read(f.now, f.l, f.out); f.first == nil || due != f.now+fillAgainNs {
+	if due := f.service.Read(f.now, f.l, f.out); f.first == nil || due != f.now+fillAgainNs {
 		t.Errorf("a read goes into a full ring; it is due in %d ns", due-f.now)
 	}
 	f.applier.feeder.head -= ringBytes - reserve + 8
@@ -156,13 +158,13 @@ func TestCongestedReplicaBlamesItsLink(t *testing.T) {
 	f := newFeedReads()
 	f.links[1] = &toLeader
 	f.step(paxos.Message{Kind: wire.KindHeartbeat, From: 1, Ballot: wire.MakeBallot(1, 1)})
-	if text := f.explain(trouble); text != trouble {
+	if text := f.service.explain(trouble); text != trouble {
 		t.Errorf("over a clear link it says %q", text)
 	}
 	toLeader.RTT = 1e9
 	f.step()
 	for _, trouble := range []string{trouble, ""} { // a long round trip delays the client's warning
-		if text := f.explain(trouble); !strings.Contains(text, "congested link") {
+		if text := f.service.explain(trouble); !strings.Contains(text, "congested link") {
 			t.Errorf("behind a queue of a second it says %q", text)
 		}
 	}

@@ -158,7 +158,7 @@ func TestStallEndsWithItsCommand(t *testing.T) {
 		expect := func(stalled bool, when string) {
 			t.Helper()
 			synctest.Wait()
-			inStatus, inHealth := w.bareStatus().Stalled != nil, (&reads{watchdog: w}).Stalled()
+			inStatus, inHealth := w.bareStatus().Stalled != nil, (&service{watchdog: w}).Stalled()
 			if inStatus != stalled || inHealth != stalled {
 				t.Errorf("%s: stalled is %v in the status, %v for peers", when, inStatus, inHealth)
 			}

@@ -56,7 +56,7 @@ func TestStuckCommandIsRecorded(t *testing.T) {
 			if value != "" {
 				d.Data = append([]byte{kindCommand}, value...)
 			}
-			c.deliver(0, d)
+			c.deliver(d)
 		}
 		func() {
 			defer func() { _ = recover() }()

@@ -51,7 +51,7 @@ const rigStart = time.Hour
 func newTickerRig(m dueTimers) *tickerRig {
 	c := &tickerRig{machine: m, leads: true, level: wire.LevelLongTicks}
 	c.machine.at -= time.Millisecond // so that it has passed at m.at
-	c.Passive = NewPassive(cluster.New(), &c.machine, nil, nil)
+	c.Passive = newPassive(cluster.New(), &c.machine)
 	c.applier.share.clock = func() int64 { return int64(c.machine.spent) }
 	c.reads.ticker.leads = func() bool { return c.leads }
 	c.queue.caughtUp.Store(true)
@@ -62,7 +62,7 @@ func newTickerRig(m dueTimers) *tickerRig {
 func (c *tickerRig) apply(value []byte) {
 	before := c.machine.spent
 	c.logged = (c.now - c.lost).Truncate(time.Millisecond)
-	c.Deliver(&paxos.Delivery{Sequence: 1, Time: int64(c.logged), Data: value,
+	c.service.Deliver(&paxos.Delivery{Sequence: 1, Time: int64(c.logged), Data: value,
 		Level: paxos.Level{Library: c.level}})
 	c.Apply()
 	c.longest = max(c.longest, c.machine.spent-before)

@@ -31,6 +31,7 @@ type disk struct {
 	lagNs     int64
 	hangs     bool // no operation of a running process ends
 	space
+	database database
 
 	failing diskError
 	observe func(verb verbs, path string) // sees each operation before it fails; may be nil
@@ -220,6 +221,7 @@ func (d *disk) crash(r *random) {
 		}
 		n.file.synced = bytes.Clone(n.file.written)
 	}
+	d.database.crash(r)
 	d.synced = slices.Clone(d.names)
 	d.stepsLeft, d.scratches = forever, nil
 	d.crashes++

@@ -151,6 +151,7 @@ func (d *disk) copy() *disk {
 		return list
 	}
 	s := newDisk()
+	s.database = d.database
 	s.names, s.synced = clone(d.names), clone(d.synced)
 	return s
 }

@@ -30,6 +30,8 @@ import (
 
 // history is the state of such a run.
 type history struct {
+	kind ledgerKind
+
 	w      *world
 	random random
 	keys   seal.Keys // nil: there are none

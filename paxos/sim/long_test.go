@@ -15,7 +15,7 @@ func valuesPerInstance(t *testing.T, size int, level uint32) float64 {
 		start := p.application
 		p.application = func(m *machine, c *node.Config) {
 			if start(m, c); m.index == 2 {
-				c.Level.Library = level
+				c.LibraryLevel = level
 			}
 		}
 	}})

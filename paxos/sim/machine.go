@@ -114,18 +114,18 @@ func (m *machine) start() bool {
 	port, ways, multicast := m.openPort()
 	m.writes = m.writes[:0]
 	c := node.Config{
-		File: m.file, Nodes: m.ids, Ports: []dataplane.Port{port}, Ways: ways, Multicast: multicast,
+		Spec: node.Spec{File: m.file, Nodes: m.ids, Left: m.onLeft, Deliver: m.onDeliver,
+			AllowGaps: w.plan.gaps || m.isPlain(), Observe: m.onStep,
+			States:  func(id paxos.NodeID) node.State { return w.registry.learners[id] },
+			Readers: m.newReader, Level: m.level.Application},
+		Ports: []dataplane.Port{port}, Ways: ways, Multicast: multicast,
 		MTU: w.plan.file.MTU, Now: m.clock.local(w.now),
 		Draw: func() uint64 { return max(1, m.random.next()) }, Keys: m.ownKeys(),
-		Started: m.startTime(),
-		State:   m.state, WriteState: m.writeLater,
-		LogStore: m.logStore, LogWaits: m.writeLog, Left: m.onLeft, Scratch: m.disk.scratch,
-		Sizes: w.plan.sizes, Memory: w.memory.Bytes,
-		VoteDelay: w.plan.voteDelay, Patience: w.plan.coalesceNs,
-		Deliver: m.onDeliver, AllowGaps: w.plan.gaps || m.isPlain(),
-		Notice: m.onNotice, Observe: m.onStep, BlockFreed: m.onBlockFreed,
-		States:  func(id paxos.NodeID) node.State { return w.registry.learners[id] },
-		Readers: m.newReader, Level: m.level, MissingAfter: w.missingAfter,
+		Started: m.startTime(), State: m.state, WriteState: m.writeLater,
+		LogStore: m.logStore, LogWaits: m.writeLog, Scratch: m.disk.scratch,
+		Sizes: w.plan.sizes, Memory: w.memory.Bytes, VoteDelay: w.plan.voteDelay,
+		Patience: w.plan.coalesceNs, Notify: m.onNotice, BlockFreed: m.onBlockFreed,
+		LibraryLevel: m.level.Library, MissingAfter: w.missingAfter,
 	}
 	if w.profile.roster {
 		c.File = m.listedFile()
@@ -149,7 +149,7 @@ func (m *machine) start() bool {
 		w.trace.event(m, "does not start: %v", err)
 		return false
 	}
-	m.host.share()
+	m.host.finishStart()
 	m.reportStart()
 	m.checkSaved()
 	m.checkDamage(damage)

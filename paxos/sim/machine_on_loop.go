@@ -9,11 +9,13 @@ type sharing struct {
 	onLoop bool       // the event-loop hook is running
 }
 
-// share lets two in three replicas apply short commands on the loop. Call it after startup.
-func (h *host) share() {
+// finishStart is called when the node is open. It lets two in three replicas apply short commands
+// on the loop.
+func (h *host) finishStart() {
 	if h == nil {
 		return
 	}
+	h.replica.Begin()
 	if h.timed == nil && h.random.percent(33) { // only a shared replica can wake its ticker
 		return
 	}

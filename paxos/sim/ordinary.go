@@ -89,6 +89,7 @@ type memberChange struct {
 // newOrdinary founds a cluster, and takes a backup of each member.
 func newOrdinary(w *world, seed uint64) *ordinary {
 	o := &ordinary{history: newHistory(w, seed, places), loads: [2]int64{100}}
+	o.kind = drawLedgerKind(w, newRandom(seed, "ledger"))
 	timeout := int64(w.plan.file.Timing.LeaderTimeout)
 	o.model = guarantee.Model{Network: o, Keyed: o.keys != nil, NoticeNs: 2*s + 5*timeout,
 		LeaveNs: 1*s + 5*timeout}
@@ -272,7 +273,7 @@ func (o *ordinary) tick(count int) {
 // runClient applies what was delivered, checks the call that has ended, and may begin the next.
 func (o *ordinary) runClient(v *place) {
 	l := v.app
-	l.replica.Apply()
+	o.applyForATick(v)
 	if before := l.answeredAt; l.call != nil {
 		l.collect()
 		if l.answeredAt != before {

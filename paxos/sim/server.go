@@ -147,25 +147,32 @@ func (v *server) open(r *storage.Bootstrap) error {
 	}
 	port := v.openAddressed(far)
 	v.file, v.ids, v.writes = f, []uint16{id}, nil
-	c := node.Config{File: f, Nodes: v.ids, Ports: v.ports(port), Ways: ways, MTU: f.MTU,
-		Now: v.clock.local(v.w.now), Draw: v.draw, Keys: v.h.keys, Started: v.startTime(),
+	c := node.Config{
+		Spec:  node.Spec{File: f, Nodes: v.ids, Observe: v.observe},
+		Ports: v.ports(port), Ways: ways, MTU: f.MTU, Now: v.clock.local(v.w.now),
+		Draw: v.draw, Keys: v.h.keys, Started: v.startTime(),
 		State: func(id uint16) (*statedir.State, error) {
 			return statedir.NewState(v.disk, stateDir, f.Cluster, f.Group, id), nil
 		},
 		WriteState: v.writeLater, LogStore: v.logStore, LogWaits: v.writeLog,
 		Scratch: v.disk.scratch, Sizes: v.w.plan.sizes, Memory: v.w.memory.Bytes,
-		Patience: v.w.plan.coalesceNs, Level: paxos.Level{Library: paxos.LibraryLevel},
-		Notice: v.onNotice, Observe: v.observe, Reports: true, Place: v.mountPoint,
+		Patience: v.w.plan.coalesceNs, LibraryLevel: paxos.LibraryLevel,
+		Notify: v.onNotice, Reports: true, Place: v.mountPoint,
 	}
 	if v.visit != nil {
 		c.Client = v.visit.spec()
 	} else {
-		v.app = newLedger(v, &c)
+		v.app, err = newLedger(v, &c)
 	}
-	err = v.run(c, &nicPort{Port: port.Port, m: v.machine})
+	if err == nil {
+		err = v.run(c, &nicPort{Port: port.Port, m: v.machine})
+	}
 	if err != nil {
 		port.Close()
 		return err
+	}
+	if v.visit == nil {
+		v.app.finishStart()
 	}
 	v.launch()
 	v.h.checkCluster(v)

@@ -117,7 +117,7 @@ func (b *testbed) startApp(m *machine, c *node.Config) {
 	*a = bedApp{b: b, m: m}
 	c.Deliver, c.States = a.deliver, func(paxos.NodeID) node.State { return a }
 	c.Observe, c.Left, c.Readers, c.AllowGaps = nil, nil, nil, false
-	c.Level = paxos.Level{Library: paxos.LibraryLevel}
+	c.LibraryLevel, c.Level = paxos.LibraryLevel, 0
 	c.Client = &node.ClientSpec{Source: a, Sessions: 1, Outstanding: paxos.SessionSpan,
 		MaxValue: b.valueSize, Reopen: true, Patient: true}
 	c.WriteState = func(e *wal.Work) { // as fast as the page cache

@@ -6,12 +6,13 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/wire"
-	"wirepaxos/paxos/internal/shell/app"
 	"wirepaxos/paxos/wal"
 )
 
 // sender is the sending side of a snapshot transfer.
 type sender struct {
+	isAhead func() bool // Config.Ahead
+
 	state   State // nil: no application that others could use
 	scratch func() (Scratch, error)
 	token   uint64     // id of the next snapshot
@@ -58,8 +59,7 @@ func (g *sender) writes() bool { return g.store.Running() && g.snapshot.log == n
 // canFreeze reports whether the application has the state at the learner's position. After a start
 // a database may have a later one: see storage.DiskState.
 func (g *sender) canFreeze() bool {
-	database, ok := g.state.(app.Database)
-	return g.state != nil && !(ok && database.Ahead())
+	return g.state != nil && (g.isAhead == nil || !g.isAhead())
 }
 
 func (g *sender) works() [3]*wal.Work { return [...]*wal.Work{g.store, g.spill, g.exchange} }

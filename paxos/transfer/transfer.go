@@ -45,6 +45,10 @@ type State interface {
 
 // Config configures a learner's snapshot transfers.
 type Config struct {
+	// Ahead reports whether State may have more than the learner has delivered, as a database may
+	// after a start. nil: it never has.
+	Ahead func() bool
+
 	Learner paxos.NodeID
 	Others  []paxos.NodeID
 	State   State // nil: the learner has no application, or one that copes with gaps
@@ -80,7 +84,8 @@ const pollNs = 100_000
 func New(c Config) *Transfer {
 	x := &Transfer{start: c.Start, links: c.Links,
 		sender: sender{state: c.State, scratch: c.Scratch, token: c.Token, history: c.History,
-			part: wire.StatePartSize(c.MTU), keep: c.Lease, rest: 4 * c.Retry},
+			isAhead: c.Ahead,
+			part:    wire.StatePartSize(c.MTU), keep: c.Lease, rest: 4 * c.Retry},
 		receiver: receiver{state: c.State, scratch: c.Scratch, others: slices.Clone(c.Others),
 			retry: c.Retry, maxSilence: c.Lease, history: c.History, self: c.Learner},
 	}

@@ -109,12 +109,14 @@ func (t *testbed) addHost(f *cluster.File, p Point, keys seal.Keys) (err error) 
 	h := &host{port: newPort(p.MTU, t.memory.bytes), labels: t.labels,
 		checker: checker{value: t.load.value}}
 	c := node.Config{
-		File: f, Nodes: []uint16{f.Nodes[self].ID}, Ports: []dataplane.Port{h.port}, MTU: p.MTU,
-		Ways: map[string]node.Way{}, Keys: keys, Now: t.now, VoteDelay: voteDelayNs,
-		Sizes: node.UsualSizes(), Memory: t.memory.bytes, Deliver: h.checker.deliver,
-		Level:  paxos.Level{Library: paxos.LibraryLevel},
-		Draw:   func() uint64 { t.drawn++; return t.drawn },
-		Notice: func(node.Notice) {},
+		Spec: node.Spec{File: f, Nodes: []uint16{f.Nodes[self].ID},
+			Deliver: h.checker.deliver,
+			Client: &node.ClientSpec{Source: t.load, Sessions: 1, Outstanding: p.Outstanding,
+				MaxValue: p.Size}},
+		Ports: []dataplane.Port{h.port}, MTU: p.MTU, Ways: map[string]node.Way{},
+		Keys: keys, Now: t.now, VoteDelay: voteDelayNs, Sizes: node.UsualSizes(),
+		Memory: t.memory.bytes, LibraryLevel: paxos.LibraryLevel,
+		Draw: func() uint64 { t.drawn++; return t.drawn }, Notify: func(node.Notice) {},
 		State: func(id uint16) (*node.StateFiles, error) {
 			s, err := node.OpenState(t.dir, f.Cluster, f.Group, id)
 			if err == nil {
@@ -123,8 +125,6 @@ func (t *testbed) addHost(f *cluster.File, p Point, keys seal.Keys) (err error) 
 			return s, err
 		},
 		WriteState: func(w *wal.Work) { _ = w.Do() }, // the node reads the outcome
-		Client: &node.ClientSpec{Source: t.load, Sessions: 1, Outstanding: p.Outstanding,
-			MaxValue: p.Size},
 	}
 	for i, e := range f.Endpoints() {
 		if i != self {

@@ -8,7 +8,10 @@ import (
 )
 
 // canceling is an application whose start is canceled after some calls of Canceled.
-type canceling struct{ left int }
+type canceling struct {
+	bareLog
+	left int
+}
 
 func (*canceling) Checkpoint() func(io.Writer) error { return func(io.Writer) error { return nil } }
 
@@ -30,7 +33,8 @@ func TestCanceledStartLosesNothing(t *testing.T) {
 	want, _, _ := x.l.Delivered()
 	canceled := 0
 	for ; ; canceled++ {
-		x.app = &canceling{left: canceled}
+		app := &canceling{left: canceled}
+		x.app, x.service = app, app
 		err := x.start()
 		if err == nil {
 			break

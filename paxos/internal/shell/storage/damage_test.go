@@ -30,6 +30,7 @@ const testSegment = 1 << 17
 
 // testLearner is a learner with a journal on real files.
 type testLearner struct {
+	service Service // of app; may be nil
 	*Journal
 	t     *testing.T
 	file  *cluster.File
@@ -133,7 +134,8 @@ func (x *testLearner) start() (err error) {
 			return crashingStore{files, x}, nil
 		}}
 	x.l = paxos.NewLearner(config.Learner(f, 1, config.MTU(f)), x.now)
-	x.Journal, err = OpenJournal(&JournalConfig{File: f, Log: log, Now: x.now, State: x.app}, x.l)
+	x.Journal, err = OpenJournal(&JournalConfig{File: f, Log: log, Now: x.now, State: x.app,
+		Service: x.service}, x.l)
 	return err
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/wire"
-	"wirepaxos/paxos/internal/shell/app"
 	"wirepaxos/paxos/wal"
 )
 
@@ -21,7 +20,8 @@ type DiskState interface {
 	// Replayed ends a start. Unless the database is known to this directory, it returns an error if
 	// that has more than checkpoint and log.
 	Replayed(known bool) error
-	app.Database
+	// Ahead reports whether the database may have more than the learner has delivered.
+	Ahead() bool
 }
 
 // Omission begins the application's part of a checkpoint that leaves the state to the database.
@@ -35,7 +35,7 @@ const DatabaseLoss = "its database has"
 const DatabaseFile = "database"
 
 // lostByDatabase returns why the checkpoint is of no use: the database is missing or old. It leaves
-// other faults to RestoreCheckpoint.
+// other faults to restoreCheckpoint.
 func (j *Journal) lostByDatabase() error {
 	if j.disk == nil {
 		return nil

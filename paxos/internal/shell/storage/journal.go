@@ -7,7 +7,6 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/outbox"
-	"wirepaxos/paxos/internal/shell/app"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )
@@ -27,8 +26,8 @@ type Journal struct {
 
 	nodeLog *NodeLog
 	voted   func(*paxos.Record) bool
-	disk    DiskState // State, or nil
-	timed   app.Timed // likewise
+	service Service
+	disk    DiskState // of the service, or nil
 
 	prefersLog bool // a snapshot costs a peer more than the log, whatever their sizes
 
@@ -237,10 +236,10 @@ func (j *Journal) History(from paxos.Instance) (h *wal.History, cheap bool) {
 
 // replayIsLong reports whether a restart would repeat much more work than a checkpoint costs.
 func (j *Journal) replayIsLong() bool {
-	if j.timed == nil {
+	if j.disk != nil { // a replay skips what the database has
 		return false
 	}
-	replay := j.timed.ApplyTime() - j.due.applied
+	replay := j.service.ApplyTime() - j.due.applied
 	return replay >= maxReplayNs+j.last.size*replayNsPerByte
 }
 
@@ -381,9 +380,7 @@ func (j *Journal) BeginCheckpoint(l *paxos.Learner) {
 	s.write = j.freeze(l)
 	j.next = checkpoint{at: s.learner.Instance, gaps: j.gaps}
 	j.due.level = l.Level()
-	if j.timed != nil {
-		j.due.applied = j.timed.ApplyTime()
-	}
+	j.due.applied = j.service.ApplyTime()
 	s.active = true
 	s.failed = false
 }

@@ -10,9 +10,7 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/outbox"
-	"wirepaxos/paxos/internal/shell/app"
 	"wirepaxos/paxos/internal/shell/frozen"
-	"wirepaxos/paxos/internal/shell/statedir"
 	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )
@@ -23,23 +21,31 @@ type JournalConfig struct {
 	Log      *NodeLog
 	Acceptor *paxos.Acceptor // of the same node; nil: there is none
 	State    transfer.State  // nil: there is no application
+	Service  Service         // nil: State is that of a bare log
 	Now      paxos.Time
 }
 
-// Cancelable is an application whose start may be canceled.
-type Cancelable interface {
+// Service is the part of a node.Service that its journal asks for.
+type Service interface {
+	// Database returns nil if the state is in memory.
+	Database() DiskState
+	// ApplyTime returns the time spent applying values since the start, replay included.
+	ApplyTime() paxos.Time
+	// KeepsEvents reports whether it keeps events for followers. A snapshot then leaves a gap in
+	// them, and the log none.
+	KeepsEvents() bool
 	// Canceled returns an error once the start should end. OpenJournal then fails, and records no
 	// loss.
 	Canceled() error
 }
 
-// canceled is Cancelable.Canceled for any application, or for nil.
-func canceled(app transfer.State) error {
-	if c, ok := app.(Cancelable); ok {
-		return c.Canceled()
-	}
-	return nil
-}
+// bareLog is the Service of a learner that runs none.
+type bareLog struct{}
+
+func (bareLog) Database() DiskState   { return nil }
+func (bareLog) ApplyTime() paxos.Time { return 0 }
+func (bareLog) KeepsEvents() bool     { return false }
+func (bareLog) Canceled() error       { return nil }
 
 // OpenJournal restores a learner and its application from their checkpoint and the log.
 func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
@@ -56,7 +62,7 @@ func OpenJournal(c *JournalConfig, l *paxos.Learner) (*Journal, error) {
 		if lost := j.lostByDatabase(); lost != nil && same {
 			err = j.keepCheckpoint(lost)
 		} else {
-			found, err = RestoreCheckpoint(c.File, s, l, j.State, same)
+			found, err = j.restoreCheckpoint(c.File, l, same)
 		}
 	}
 	if found.Corruption != nil {
@@ -102,12 +108,12 @@ func newJournal(c *JournalConfig) *Journal {
 		maxUnsynced:      paxos.Instance(c.File.Window / 2),
 		maxUnsyncedBytes: uint64(min(int64(c.Log.Config.Memory), c.File.ValueBytes) / 2),
 	}
-	j.disk, _ = c.State.(DiskState)
-	if j.disk == nil { // a replay skips what the database has
-		j.timed, _ = c.State.(app.Timed)
+	j.service = c.Service
+	if j.service == nil {
+		j.service = bareLog{}
 	}
-	publisher, ok := c.State.(app.Publisher)
-	j.prefersLog = j.disk != nil || (ok && publisher.KeepsEvents())
+	j.disk = j.service.Database()
+	j.prefersLog = j.disk != nil || j.service.KeepsEvents()
 	a := c.Acceptor
 	j.voted = func(r *paxos.Record) bool { return a != nil && a.Holds(r.Instance, r.Data) }
 	j.save.work = wal.NewWork(fmt.Sprintf("learner %d", c.Log.Config.Identity.Node),
@@ -151,11 +157,12 @@ type Checkpoint struct {
 	Repaired   error // it is damaged, and parity has made up for that
 }
 
-// RestoreCheckpoint loads the checkpoint, if there is an intact one, into l and into app, which may
-// be nil. same is the result of s.SameSessions.
-func RestoreCheckpoint(f *cluster.File, s *statedir.State, l *paxos.Learner, app transfer.State,
+// restoreCheckpoint loads the checkpoint, if there is an intact one, into l and the application.
+// same is the result of statedir.State.SameSessions.
+func (j *Journal) restoreCheckpoint(f *cluster.File, l *paxos.Learner,
 	same bool) (c Checkpoint, err error) {
-	verified, fault, err := verifyCheckpoint(s, app)
+	s, app := j.nodeLog.Dir, j.State
+	verified, fault, err := verifyCheckpoint(s, j.service)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return c, nil
@@ -202,7 +209,7 @@ func (j *Journal) replay(c *JournalConfig, l *paxos.Learner, same bool) error {
 			return SettingsMismatch(c.File)
 		}
 		l.Redeliver(record, out)
-		return canceled(j.State)
+		return j.service.Canceled()
 	}
 	log, found := j.nodeLog.WAL, j.nodeLog.found
 	log.NoteCheckpoint(j.last.at)

@@ -10,9 +10,12 @@ import (
 )
 
 // worker is an application of 2.5 MB that has applied for so many nanoseconds.
-type worker paxos.Time
+type worker struct {
+	bareLog
+	spent paxos.Time
+}
 
-func (w *worker) ApplyTime() paxos.Time   { return paxos.Time(*w) }
+func (w *worker) ApplyTime() paxos.Time   { return w.spent }
 func (w *worker) Restore(io.Reader) error { return nil }
 
 func (w *worker) Checkpoint() func(io.Writer) error {
@@ -25,13 +28,13 @@ func (w *worker) Checkpoint() func(io.Writer) error {
 // The first checkpoint is due after 2 s of work. The next one waits 0.1 s longer, for its size.
 func TestCheckpointIsDueByWork(t *testing.T) {
 	x, app := newTestLearner(t), new(worker)
-	x.app = app
+	x.app, x.service = app, app
 	x.must(x.start())
-	for _, due := range []worker{2e9, 4.11e9} {
+	for _, due := range []paxos.Time{2e9, 4.11e9} {
 		x.fill("costly", 1)
-		for _, *app = range []worker{due - 0.02e9, due} {
-			if got := x.WantsCheckpoint(x.l); got != (*app == due) {
-				t.Fatalf("after %d ns of work a checkpoint is due: %v", *app, got)
+		for _, app.spent = range []paxos.Time{due - 0.02e9, due} {
+			if got := x.WantsCheckpoint(x.l); got != (app.spent == due) {
+				t.Fatalf("after %d ns of work a checkpoint is due: %v", app.spent, got)
 			}
 		}
 		x.checkpoint()

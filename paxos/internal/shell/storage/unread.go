@@ -11,7 +11,6 @@ import (
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/remedy"
 	"wirepaxos/paxos/internal/shell/statedir"
-	"wirepaxos/paxos/transfer"
 	"wirepaxos/paxos/wal"
 )
 
@@ -93,8 +92,8 @@ func (l *NodeLog) Hear(in []paxos.Message, leaderTimeout paxos.Time) {
 func (l *NodeLog) IsHeld() bool { return l.wasPaused && l.WAL.Growth() == 0 }
 
 // verifyCheckpoint reads a node's checkpoint to its end. A second try is cheaper than a start
-// without it. app may cancel that, and may be nil.
-func verifyCheckpoint(s *statedir.State, app transfer.State) (v wal.Verified, fault, err error) {
+// without it. app may cancel that.
+func verifyCheckpoint(s *statedir.State, app Service) (v wal.Verified, fault, err error) {
 	for range 2 {
 		var file io.ReadCloser
 		file, err = s.Open(CheckpointFile)
@@ -103,7 +102,7 @@ func verifyCheckpoint(s *statedir.State, app transfer.State) (v wal.Verified, fa
 		}
 		v, fault = wal.VerifyCheckpoint(file, untilCanceled{app})
 		file.Close()
-		if err := canceled(app); err != nil {
+		if err := app.Canceled(); err != nil {
 			return v, nil, err
 		}
 		if !isUnread(fault) {
@@ -114,10 +113,10 @@ func verifyCheckpoint(s *statedir.State, app transfer.State) (v wal.Verified, fa
 }
 
 // untilCanceled discards what is written, until the start of an application is canceled.
-type untilCanceled struct{ app transfer.State }
+type untilCanceled struct{ app Service }
 
 func (u untilCanceled) Write(b []byte) (int, error) {
-	if err := canceled(u.app); err != nil {
+	if err := u.app.Canceled(); err != nil {
 		return 0, err
 	}
 	return len(b), nil
@@ -141,7 +140,7 @@ func isUnread(err error) bool { return err != nil && !errors.Is(err, wal.ErrChec
 // keepUnread starts a learner without a checkpoint that cannot be read now.
 func (j *Journal) keepUnread(cause error) error {
 	j.nodeLog.addUnread(cause, func() error {
-		_, fault, err := verifyCheckpoint(j.nodeLog.Dir, nil)
+		_, fault, err := verifyCheckpoint(j.nodeLog.Dir, bareLog{})
 		if err == nil && isUnread(fault) {
 			return cause
 		}
