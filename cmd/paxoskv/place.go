@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/peers"
-	"wirepaxos/cmd/internal/sockets"
 	"wirepaxos/cmd/paxoskv/internal/server"
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos/cluster"
@@ -22,7 +21,7 @@ type placeFlags struct {
 	bootstrap     bool
 	iface, bind   string
 	queue, core   int
-	socket        *sockets.Socket // is told what the start waits for
+	socket        *host.Socket // is told what the start waits for
 }
 
 func (p *placeFlags) add(c *cobra.Command) {
@@ -52,28 +51,32 @@ func (p *placeFlags) load(c *cobra.Command, o *server.Options) error {
 			return errors.New("--shared-memory needs a file: see `wirepaxos cluster new --local 3`")
 		}
 		o.StateDir = peers.StateDir(c, o.StateDir)
-		o.Node, err = host.LocateWith(c.Context(), f, o.Node, p.iface, o.StateDir)
-		if err == nil {
-			_, err = f.Find(cluster.Replica, o.Node)
-		}
 	}
-	if err == nil {
-		err = p.place(c, f, o.Node)
+	start := host.Start{Socket: p.socket, Interface: p.iface, NoFound: p.noFound}
+	start.Prepare = func(id uint16) error {
+		o.File, o.Node = f, id
+		return p.prepare(c, o)
 	}
-	if err == nil && f.Cluster == 0 {
-		o.File = f
-		err = o.Check(c.Context())
-	}
-	if err != nil {
-		return err
-	}
-	s, err := node.Found(c.Context(), node.Spec{File: f, Nodes: []uint16{o.Node},
+	s, err := start.Find(c.Context(), node.Spec{File: f, Nodes: []uint16{o.Node},
 		StateDir: o.StateDir, KeyFile: o.KeyFile, Core: node.CoreOfFile, Warn: o.Warn, Log: o.Log,
-		Join: p.join, Waits: p.socket.WaitsAs(o.Node), Bootstrap: p.bootstrap,
-		Permit: p.socket.Permit(), Insecure: o.Insecure}, p.noFound)
-	p.socket.Reads(o.StateDir)
+		Join: p.join, Bootstrap: p.bootstrap, Insecure: o.Insecure})
 	o.File, o.Node, o.Join = s.File, s.Nodes[0], p.join
 	return err
+}
+
+// prepare applies the flags to the located node. If that will wait for its cluster, prepare checks
+// the ports and the secrets first.
+func (p *placeFlags) prepare(c *cobra.Command, o *server.Options) error {
+	if o.File.Cluster != 0 {
+		return p.place(c, o.File, o.Node)
+	}
+	if _, err := o.File.Find(cluster.Replica, o.Node); err != nil {
+		return err
+	}
+	if err := p.place(c, o.File, o.Node); err != nil {
+		return err
+	}
+	return o.Check(c.Context())
 }
 
 // place applies the flags to a node of the file.

@@ -22,7 +22,9 @@ import (
 const ringFrames = 1024
 
 func newServe() *cobra.Command {
-	o := server.Options{Warn: warn, Info: func(line string) { slog.Info(line) }}
+	var o server.Options
+	o.Warn = warn
+	o.Info = func(line string) { slog.Info(line) }
 	o.Version, _ = host.ReadBuild()
 	var place placeFlags
 	var memory string

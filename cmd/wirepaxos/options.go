@@ -13,6 +13,7 @@ import (
 	"wirepaxos/internal/logs"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/delivery"
+	"wirepaxos/paxos/host"
 	"wirepaxos/paxos/node"
 )
 
@@ -44,7 +45,7 @@ type nodeFlags struct {
 	gc                     string
 	strict, holdLevel      bool
 	ring                   delivery.Config
-	socket                 *sockets.Socket // from the start on
+	socket                 *host.Socket // from the start on
 	command                *cobra.Command
 	flags                  *pflag.FlagSet
 }

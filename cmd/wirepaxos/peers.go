@@ -24,22 +24,27 @@ func (o *nodeFlags) found(f *cluster.File, role cluster.Roles) (*cluster.File, [
 		defer stop()
 	}
 	o.state = peers.StateDir(o.command, o.state)
-	ids, err := o.locate(ctx, f, role)
-	if err == nil {
-		err = errors.Join(o.checkFounding(f, ids[0]), o.place(f, ids))
-	}
-	if err == nil && role != cluster.Client { // which may run only one group
-		err = o.checkFIFO(f.Split(), ids)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
 	s := o.spec(f, false)
-	s.File, s.Nodes, s.Waits = f, ids, o.socket.WaitsAs(ids[0])
-	s.Permit = o.socket.Permit()
-	founded, err := wait.Call(ctx, func() (node.Spec, error) {
-		return node.Found(ctx, s, o.noFound)
-	})
+	s.File, s.Nodes = f, []uint16{0}
+	var notListed error
+	if o.ids != "" || role == cluster.Client {
+		s.Nodes, notListed = o.find(f, role)
+	}
+	if notListed != nil && role == cluster.Client {
+		return nil, nil, notListed
+	}
+	if notListed != nil { // the list may lack a replica that has run before
+		s.Nodes = []uint16{unlisted}
+	}
+	start := host.Start{Socket: o.socket, Interface: o.iface, NoFound: o.noFound}
+	start.Prepare = func(id uint16) error {
+		if id == unlisted {
+			return notListed
+		}
+		s.Nodes[0] = id
+		return o.prepareFounding(f, role, s.Nodes)
+	}
+	founded, err := wait.Call(ctx, func() (node.Spec, error) { return start.Find(ctx, s) })
 	if err == nil && o.experiment && founded.File.Storage != cluster.StorageMemory {
 		err = errors.New("--experiment: these peers run a cluster with a log on disk: stop it, " +
 			"or name other addresses")
@@ -47,24 +52,16 @@ func (o *nodeFlags) found(f *cluster.File, role cluster.Roles) (*cluster.File, [
 	return founded.File, founded.Nodes, err
 }
 
-// locate returns the id that the list of peers gives this process's node.
-func (o *nodeFlags) locate(ctx context.Context, f *cluster.File,
-	role cluster.Roles) (ids []uint16, err error) {
-	ids = []uint16{0}
-	if o.ids != "" || role == cluster.Client {
-		ids, err = o.find(f, role)
+// unlisted is the id of no node in a list of peers.
+const unlisted = 1<<16 - 1
+
+// prepareFounding applies the flags to the located node, and checks them.
+func (o *nodeFlags) prepareFounding(f *cluster.File, role cluster.Roles, ids []uint16) error {
+	err := errors.Join(o.checkFounding(f, ids[0]), o.place(f, ids))
+	if err == nil && role != cluster.Client { // which may run only one group
+		err = o.checkFIFO(f.Split(), ids)
 	}
-	if err == nil && role == cluster.Client {
-		ids[0], err = host.Locate(ctx, f, ids[0], o.iface)
-	} else if err == nil {
-		ids[0], err = host.LocateWith(ctx, f, ids[0], o.iface, o.state)
-	} else if role != cluster.Client { // the list may lack a replica that has run before
-		const unlisted = 1<<16 - 1
-		if id, _ := host.LocateWith(ctx, f, unlisted, o.iface, o.state); id != 0 && id != unlisted {
-			return []uint16{id}, nil
-		}
-	}
-	return ids, err
+	return err
 }
 
 // checkFounding refuses a node that would wait for ever, or run only a part of its cluster.

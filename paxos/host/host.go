@@ -2,9 +2,9 @@
 // module's nodes and programs; applications use package replica.
 //
 // A process has a loop for each group, and over memory one for each endpoint in each group. They
-// start and end together. Open opens them, Listen opens the control socket that answers for all
-// (package control), Run runs them until Stop. A program can add request handlers and status fields
-// to each Loop.
+// start and end together. Reserve opens the control socket, and Start finds the cluster. Open opens
+// the loops, Listen lets the socket answer for all of them (package control), and Run runs them
+// until Stop. A program can add request handlers and status fields to each Loop.
 package host
 
 import (

@@ -48,10 +48,10 @@ func Locate(ctx context.Context, f *cluster.File, id uint16, iface string) (uint
 	return id, nil
 }
 
-// LocateWith is Locate for a replica with a state directory. A replica that has run before
-// needs no entry in the list: LocateWith adds its last address to f, if the list has no address of
+// locateWith is Locate for a replica with a state directory. A replica that has run before
+// needs no entry in the list: locateWith adds its last address to f, if the list has no address of
 // this machine for it.
-func LocateWith(ctx context.Context, f *cluster.File, id uint16, iface,
+func locateWith(ctx context.Context, f *cluster.File, id uint16, iface,
 	stateDir string) (uint16, error) {
 	located, err := Locate(ctx, f, id, iface)
 	last, known := lastNode(stateDir)

@@ -36,35 +36,37 @@ func OpenContext(ctx context.Context, c Config) (r *Replica, err error) {
 		return nil, err
 	}
 	if c.File.Cluster != 0 {
-		return open(ctx, c, node.Spec{}, nil)
+		return open(ctx, c, c.spec(), nil)
 	}
 	release, err := claimDirectory(&c)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	c.Node, err = host.LocateWith(ctx, c.File, c.Node, "", c.StateDir)
+	socket, err := host.Reserve(c.Control)
 	if err != nil {
 		return nil, err
 	}
-	s := node.Spec{File: c.File, Nodes: []uint16{c.Node}, StateDir: c.StateDir, KeyFile: c.KeyFile,
-		Core: node.CoreOfFile, Warn: c.Warn, Log: c.Log, Join: c.Join, Bootstrap: c.Bootstrap,
-		Insecure: c.Insecure}
-	socket, err := openStartSocket(c.Control, &s)
+	start := host.Start{Socket: socket, NoFound: c.NoFound}
+	s, err := start.Find(ctx, c.spec())
 	if err == nil {
-		s, err = node.Found(ctx, s, c.NoFound)
-	}
-	if err == nil {
-		socket.says("it reads its state directory " + c.StateDir)
 		c.File, c.Node = s.File, s.Nodes[0]
-		r, err = open(ctx, c, node.Spec{}, nil)
+		r, err = open(ctx, c, c.spec(), nil)
 	}
 	if err != nil {
-		socket.close()
+		socket.Close()
 		return nil, err
 	}
 	r.socket = socket
 	return r, nil
+}
+
+// spec returns the settings that the replica's node takes over.
+func (c *Config) spec() node.Spec {
+	return node.Spec{File: c.File, Nodes: []uint16{c.Node}, StateDir: c.StateDir,
+		KeyFile: c.KeyFile, Insecure: c.Insecure, Core: node.CoreOfFile, Level: c.Level,
+		HoldLevel: c.HoldLevel, Join: c.Join, Bootstrap: c.Bootstrap,
+		Warn: c.Warn, Info: c.Info, Log: c.Log}
 }
 
 // opening has the clusters that this program is opening, by state directory. Their bootstrap state

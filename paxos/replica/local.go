@@ -111,7 +111,9 @@ func openLocal(f *cluster.File, complete func(*Config)) (all []*Replica, keyFile
 		err := os.Mkdir(c.StateDir, 0o700)
 		if err == nil {
 			complete(&c)
-			r, err = open(context.Background(), c, node.Spec{Links: links[i]}, l)
+			s := c.spec()
+			s.Links = links[i]
+			r, err = open(context.Background(), c, s, l)
 		}
 		if err != nil {
 			for _, r := range all {

@@ -18,6 +18,7 @@ import (
 	"wirepaxos/cmd/internal/sockets"
 	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/host"
 	"wirepaxos/paxos/watch"
 )
 
@@ -170,7 +171,7 @@ func describe(paths []string) (all []localNode) {
 			}
 		case strings.Contains(a.Error, "starting: "):
 			n.cluster = "(starting)"
-			if id := sockets.WaitingID(a.Error); id != "" {
+			if id := host.WaitingID(a.Error); id != "" {
 				n.ids = slices.Compact(append(n.ids, id))
 			}
 		case strings.Contains(a.Error, fs.ErrPermission.Error()):

@@ -20,7 +20,7 @@ func TestFindsAWaitingNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	s.WaitsAs(4)("waiting to join the cluster: node 1 (a) does not answer")
+	s.Waits("node 4 is waiting to join the cluster: node 1 (a) does not answer")
 	if _, err := (&finder{id: 4}).choose(describe([]string{s.Path})); err != nil {
 		t.Error(err)
 	}

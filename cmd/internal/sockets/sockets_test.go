@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/host"
 )
 
 // machine puts directories of the test in the place of the machine's. It returns the user's two.
@@ -42,7 +43,7 @@ func must(t *testing.T, err error) {
 }
 
 // open opens the socket of a node with these flags.
-func open(t *testing.T, flags ...string) *Socket {
+func open(t *testing.T, flags ...string) *host.Socket {
 	t.Helper()
 	c := &cobra.Command{Use: "paxoskv"}
 	AddFlag(c)

@@ -76,7 +76,9 @@ func TestCertificateInTheLog(t *testing.T) {
 		s := withChain(t, 0, life)
 		lines := make(chan string, 100)
 		warn := func(format string, args ...any) { lines <- fmt.Sprintf(format, args...) }
-		go s.reload(t.Context(), &Options{Warn: warn}, nil, make(chan os.Signal))
+		var o Options
+		o.Warn = warn
+		go s.reload(t.Context(), &o, nil, make(chan os.Signal))
 		expect := func(after time.Duration, count int, text string) {
 			t.Helper()
 			time.Sleep(after)

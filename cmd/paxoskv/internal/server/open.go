@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"os"
 	"os/signal"
 	"runtime"
 	"runtime/debug"
 	"syscall"
-	"time"
 
 	"wirepaxos/cmd/paxoskv/internal/store"
 	"wirepaxos/paxos/cluster"
@@ -22,25 +20,18 @@ import (
 
 // Options are the operator's settings for a replica and its client ports.
 type Options struct {
-	File             *cluster.File
-	Node             uint16
-	StateDir         string
+	// Config has the replica's settings. Run adds the state machine and its hooks. Insecure also
+	// allows a password without a key, and Info also gets where the store serves.
+	replica.Config
+
 	Listen, Announce string // addresses for clients, as host:port
 	SentinelListen   string // address of the Sentinel-only port; "": none
 	ReadOnlyListen   string // address of the read-only port; "": none
 	PasswordFile     string // "": clients need no password, and have to be on this machine
-	KeyFile          string // for the frames between replicas: see replica.Config; "": none
-	Control          string // control socket for "wirepaxos status" and others; "": none
 	Cert, Key        string // files for TLS; "": none
 	MaxMemory        uint64
-	VerifyEvery      time.Duration // see replica.Config
-	HoldLevel, Join  bool          // likewise
-	Insecure         bool          // likewise, and it allows a password without a key
-	Primary          string        // see Config
+	Primary          string // see Config
 	Version          string
-	Warn             func(format string, args ...any)
-	Info             func(line string) // as in replica.Config; also gets where it serves
-	Log              *slog.Logger      // of the replica: see replica.Config
 	// Opened, if not nil, receives the replica's status function once the replica is open.
 	Opened func(status func() ([]*control.Status, error))
 
@@ -98,11 +89,11 @@ func (s *Server) openAndServe(ctx context.Context, o *Options, listeners []net.L
 		closeListeners(listeners)
 		return err
 	}
-	r, err := replica.Open(replica.Config{File: o.File, Node: o.Node, StateDir: o.StateDir,
-		KeyFile: o.KeyFile, Machine: &s.gcScheduler, Level: store.Level, Warn: o.Warn, Log: o.Log,
-		Control: o.Control, Status: s.status, Stalled: s.setStalled, Guest: loop,
-		VerifyEvery: o.VerifyEvery, HoldLevel: o.HoldLevel, Join: o.Join, Info: o.Info,
-		Insecure: o.Insecure})
+	c := o.Config
+	c.Machine, c.Level = &s.gcScheduler, store.Level
+	c.Status, c.Stalled = s.status, s.setStalled
+	c.Guest = loop
+	r, err := replica.Open(c)
 	if err != nil {
 		loop.Close()
 		closeListeners(listeners)
