@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/internal/sys"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 // FloorSystem is the Config.System of the floor, the no-protocol baseline (floor_wire.go).

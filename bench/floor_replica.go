@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/internal/sys"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 // FloorReplica is a replica of the no-protocol baseline. It serves the client that queried it last.

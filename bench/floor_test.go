@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/simwire"
-	"wirepaxos/internal/paxos/loopsurvey"
+	"wirepaxos/dataplane/simwire"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 const floorHopNs = 100_000

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"wirepaxos/internal/paxos/loopsurvey"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 // The labels of a result are what the measured nodes report, since the client's own cluster file

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/internal/paxos/loopsurvey"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 func TestLabelsComeFromTheNodes(t *testing.T) {

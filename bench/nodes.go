@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"wirepaxos/internal/paxos/loopsurvey"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 // Node describes one loop of a run, from the surveys before and after the measured time.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 // A reader of a published result needs its hardware, and figures to compare it with.

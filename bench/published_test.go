@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/internal/paxos/loopsurvey"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 // hostsSweep returns a result of `bench hosts` whose steps have these rates, as a report reads it.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"wirepaxos/internal/paxos/loopsurvey"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 // RunsScenario names the scenario in which ReadSuites collects the files of single runs.

@@ -5,7 +5,7 @@ package bench
 import (
 	"testing"
 
-	"wirepaxos/internal/paxos/loopsurvey"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 func TestSaturation(t *testing.T) {

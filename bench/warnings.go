@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"wirepaxos/internal/paxos/loopsurvey"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 // A warning names what spoiled a run: the cause, the nodes that it hit, and the fix.

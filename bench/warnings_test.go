@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/internal/paxos/loopsurvey"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 // surveyedNode returns a tuned node that had faults before its run, and the given one in it.

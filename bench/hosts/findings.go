@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/doctor"
+	"wirepaxos/dataplane/doctor"
 	"wirepaxos/paxos"
 )
 

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"wirepaxos/bench"
-	"wirepaxos/internal/dataplane/doctor"
-	"wirepaxos/internal/paxos/loopsurvey"
+	"wirepaxos/dataplane/doctor"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 func TestBadConfigIsRefused(t *testing.T) {

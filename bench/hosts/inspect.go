@@ -14,9 +14,9 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/doctor"
-	"wirepaxos/internal/dataplane/netdev"
-	"wirepaxos/internal/dataplane/nic"
+	"wirepaxos/dataplane/doctor"
+	"wirepaxos/dataplane/netdev"
+	"wirepaxos/dataplane/nic"
 	"wirepaxos/internal/netlist"
 	"wirepaxos/internal/sys"
 	"wirepaxos/internal/topology"

@@ -8,7 +8,7 @@ import (
 	"wirepaxos/bench/netlab"
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/nic"
+	"wirepaxos/dataplane/nic"
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"

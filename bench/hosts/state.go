@@ -12,8 +12,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/dataplane/netdev"
-	"wirepaxos/internal/dataplane/nic"
+	"wirepaxos/dataplane/netdev"
+	"wirepaxos/dataplane/nic"
 	"wirepaxos/internal/ethtool"
 	"wirepaxos/internal/uplink"
 )

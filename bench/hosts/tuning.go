@@ -12,8 +12,8 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/afxdp"
-	"wirepaxos/internal/dataplane/doctor"
-	"wirepaxos/internal/dataplane/nic"
+	"wirepaxos/dataplane/doctor"
+	"wirepaxos/dataplane/nic"
 	"wirepaxos/internal/netlist"
 )
 

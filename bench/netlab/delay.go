@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 )
 
 const (

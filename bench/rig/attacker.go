@@ -14,7 +14,7 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/netlab"
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 	"wirepaxos/internal/netlist"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"

@@ -12,10 +12,10 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/loopsurvey"
 	"wirepaxos/paxos/node"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/loopsurvey"
 	"wirepaxos/paxos/node"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 // A client surveys all nodes at the end of the warm-up, and again after the last answer. Its load

@@ -105,7 +105,7 @@ func microPackages(only *regexp.Regexp) (list []*microPackage, tree string, err 
 	if err != nil {
 		return nil, "", err
 	}
-	for _, top := range []string{"dataplane", "internal/dataplane", "internal/crc32c", "paxos"} {
+	for _, top := range []string{"dataplane", "internal/crc32c", "paxos"} {
 		err := filepath.WalkDir(filepath.Join(tree, top),
 			func(file string, e fs.DirEntry, err error) error {
 				switch {

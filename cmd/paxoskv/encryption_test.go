@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/internal/dataplane/capture"
+	"wirepaxos/dataplane/capture"
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/control"

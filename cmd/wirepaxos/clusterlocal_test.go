@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"testing"
 
-	"wirepaxos/internal/paxos/clustertest"
 	"wirepaxos/internal/tier"
+	"wirepaxos/paxos/clustertest"
 )
 
 // TestClusterLocal runs the commands that "cluster new --local" prints from another directory. It

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/bench/rig"
-	"wirepaxos/internal/dataplane/nic"
+	"wirepaxos/dataplane/nic"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )

@@ -14,7 +14,7 @@ import (
 	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/internal/peers"
 	"wirepaxos/cmd/internal/usage"
-	"wirepaxos/internal/dataplane/doctor"
+	"wirepaxos/dataplane/doctor"
 	"wirepaxos/internal/sys"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"

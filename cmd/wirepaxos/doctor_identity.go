@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"os"
 
-	"wirepaxos/internal/dataplane/doctor"
+	"wirepaxos/dataplane/doctor"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
 	"wirepaxos/paxos/seal"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"wirepaxos/internal/dataplane/doctor"
+	"wirepaxos/dataplane/doctor"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/host"
 )

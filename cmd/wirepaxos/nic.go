@@ -12,7 +12,7 @@ import (
 
 	"wirepaxos/cmd/internal/usage"
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/nic"
+	"wirepaxos/dataplane/nic"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 )

@@ -7,7 +7,7 @@ import (
 
 	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/internal/usage"
-	"wirepaxos/internal/dataplane/nic"
+	"wirepaxos/dataplane/nic"
 )
 
 func newNICList() *cobra.Command {

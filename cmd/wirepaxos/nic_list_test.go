@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/internal/dataplane/nic"
+	"wirepaxos/dataplane/nic"
 	"wirepaxos/internal/tier"
 )
 

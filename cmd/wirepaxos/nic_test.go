@@ -16,8 +16,8 @@ import (
 
 	"wirepaxos/bench/rig"
 	"wirepaxos/dataplane/afxdp"
-	"wirepaxos/internal/dataplane/netdev"
-	"wirepaxos/internal/dataplane/nic"
+	"wirepaxos/dataplane/netdev"
+	"wirepaxos/dataplane/nic"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/dataplane/quirk"
+	"wirepaxos/dataplane/quirk"
 	"wirepaxos/internal/netlist"
 	"wirepaxos/internal/sys"
 )

@@ -4,7 +4,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 )
 
 // refillBurst is how many cells (UMEM chunks) RxBurst batches before it writes the fill ring's

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/dataplane/header"
-	"wirepaxos/internal/dataplane/peertable"
+	"wirepaxos/dataplane/header"
+	"wirepaxos/dataplane/internal/peertable"
 )
 
 // kernel plays the other side of the rings in plain memory. So tests can do what only some drivers

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 )
 
 // Headers are those on the wire, of a frame that was taken and of one that was received. Memory

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/dataplane/netdev"
 )
 
 // github.com/asavie/xdp allocates the UMEM itself, in ordinary pages. This file binds a socket over

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 )
 
 // Generic receive offload (GRO) runs after XDP and before packet sockets. With rx-gro-list or

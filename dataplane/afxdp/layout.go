@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/dataplane/netdev"
 )
 
 // mayLockAll is dataplane.MayLockAll. Tests replace it.

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 )
 
 // listen makes the NIC receive packets to multicast addresses (packet(7), PACKET_ADD_MEMBERSHIP)

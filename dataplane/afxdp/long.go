@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 )
 
 // A packet that does not fit one cell (UMEM chunk) spans several ("Multi-Buffer Support"). If

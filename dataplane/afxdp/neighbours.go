@@ -13,8 +13,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"wirepaxos/internal/dataplane/header"
-	"wirepaxos/internal/dataplane/nexthop"
+	"wirepaxos/dataplane/header"
+	"wirepaxos/dataplane/internal/nexthop"
 )
 
 // On a udp4 link the kernel resolves the MAC of each peer's next hop. It sees none of our packets,

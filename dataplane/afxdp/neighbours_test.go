@@ -18,9 +18,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/header"
+	"wirepaxos/dataplane/internal/nexthop"
 	"wirepaxos/internal/alloctest"
-	"wirepaxos/internal/dataplane/header"
-	"wirepaxos/internal/dataplane/nexthop"
 	"wirepaxos/internal/vethtest"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/dataplane/netdev"
-	"wirepaxos/internal/dataplane/quirk"
+	"wirepaxos/dataplane/netdev"
+	"wirepaxos/dataplane/quirk"
 	"wirepaxos/internal/ethtool"
 	"wirepaxos/internal/netlist"
 )

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/dataplane/netdev"
 )
 
 // UMEM and rings should lie on the NUMA node of the loop's core, which touches them for every

@@ -3,7 +3,7 @@ package afxdp
 import (
 	"fmt"
 
-	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/dataplane/netdev"
 	"wirepaxos/internal/ethtool"
 )
 

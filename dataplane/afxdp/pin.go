@@ -12,7 +12,7 @@ import (
 	"github.com/cilium/ebpf/link"
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/dataplane/netdev"
 )
 
 // PinDir is the mount point of the bpffs for pins. It is outside /sys/fs/bpf, which a new mount of

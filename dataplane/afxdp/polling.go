@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/netdev"
-	"wirepaxos/internal/dataplane/rtlink"
+	"wirepaxos/dataplane/internal/rtlink"
+	"wirepaxos/dataplane/netdev"
 )
 
 // A port decides for each socket whether it busy-polls. It asks the kernel first (netdev.Polling).

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/dataplane/netdev"
 	"wirepaxos/internal/systemtest"
 )
 

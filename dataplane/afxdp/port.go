@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/header"
-	"wirepaxos/internal/dataplane/peertable"
-	"wirepaxos/internal/dataplane/quirk"
+	"wirepaxos/dataplane/header"
+	"wirepaxos/dataplane/internal/peertable"
+	"wirepaxos/dataplane/quirk"
 	"wirepaxos/internal/portcap"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/header"
 	"wirepaxos/dataplane/porttest"
-	"wirepaxos/internal/dataplane/header"
 	"wirepaxos/internal/tier"
 )
 

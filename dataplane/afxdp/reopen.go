@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 )
 
 // openAgain looks the interface up by name again and opens the queue over an existing UMEM. The

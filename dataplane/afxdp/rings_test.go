@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/header"
-	"wirepaxos/internal/dataplane/peertable"
+	"wirepaxos/dataplane/header"
+	"wirepaxos/dataplane/internal/peertable"
 )
 
 func send(t testing.TB, p *Port, n int) {

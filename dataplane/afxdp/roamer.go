@@ -5,7 +5,7 @@ import (
 	"net/netip"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 )
 
 var _ dataplane.Roamer = (*Port)(nil)

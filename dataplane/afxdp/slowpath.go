@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 )
 
 // An AF_XDP socket receives only from its own queue, and the XDP program passes our packets on

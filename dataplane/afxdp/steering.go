@@ -11,7 +11,7 @@ import (
 	"github.com/cilium/ebpf/link"
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 	"wirepaxos/internal/sys"
 )
 

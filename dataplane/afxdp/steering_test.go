@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 	"wirepaxos/internal/systemtest"
 )
 

@@ -4,7 +4,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 )
 
 // Scatter-gather tails lie after the cells in the UMEM. A frame with a tail is a packet of several

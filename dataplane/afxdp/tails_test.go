@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/netdev"
 	"wirepaxos/dataplane/porttest"
-	"wirepaxos/internal/dataplane/netdev"
 )
 
 // withTail returns a frame of payload(length) whose end lies at the start of memory.

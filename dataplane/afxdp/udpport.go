@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 )
 
 // discardBurst is how many datagrams one system call discards.

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/header"
-	"wirepaxos/internal/dataplane/netdev"
-	"wirepaxos/internal/dataplane/quirk"
+	"wirepaxos/dataplane/header"
+	"wirepaxos/dataplane/netdev"
+	"wirepaxos/dataplane/quirk"
 	"wirepaxos/internal/sys"
 )
 

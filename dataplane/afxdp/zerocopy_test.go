@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/dataplane/netdev"
 )
 
 // virtio returns a NIC of a virtual machine that has all that zero-copy needs, but for the change.

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 )
 
 // Headers synthesizes the link headers of a frame for a capture: the kernel keeps those that were

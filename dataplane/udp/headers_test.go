@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 	"wirepaxos/internal/stalltest"
 )
 

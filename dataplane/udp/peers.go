@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/peertable"
+	"wirepaxos/dataplane/internal/peertable"
 )
 
 var _ dataplane.Roamer = (*Port)(nil)

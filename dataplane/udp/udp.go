@@ -37,7 +37,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 	"wirepaxos/internal/forksafe"
 	"wirepaxos/internal/offheap"
 )

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"wirepaxos/internal/dataplane/capture"
+	"wirepaxos/dataplane/capture"
 )
 
 // Capture writes the packets of the process behind a control socket to a pcapng file, for the given

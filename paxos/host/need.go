@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/doctor"
+	"wirepaxos/dataplane/doctor"
 	"wirepaxos/internal/netlist"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"

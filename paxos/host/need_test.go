@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"wirepaxos/internal/dataplane/doctor"
+	"wirepaxos/dataplane/doctor"
 	"wirepaxos/paxos/cluster"
 )
 

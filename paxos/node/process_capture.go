@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/capture"
+	"wirepaxos/dataplane/capture"
 	"wirepaxos/paxos/control"
 )
 

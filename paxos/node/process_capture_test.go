@@ -12,7 +12,7 @@ import (
 	"github.com/gopacket/gopacket/pcapgo"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/capture"
+	"wirepaxos/dataplane/capture"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/paxos/control"
 )

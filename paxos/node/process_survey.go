@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/internal/sys"
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 // A client asks the servers for the figures that explain a measurement. PROTOCOL.md, "Surveys".

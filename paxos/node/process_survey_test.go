@@ -3,9 +3,9 @@ package node
 import (
 	"testing"
 
-	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/loopsurvey"
 	"wirepaxos/paxos/seal"
 )
 

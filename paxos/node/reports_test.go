@@ -9,7 +9,6 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/alloctest"
-	"wirepaxos/internal/paxos/statustext"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -17,6 +16,7 @@ import (
 	"wirepaxos/paxos/internal/shell/health"
 	"wirepaxos/paxos/node/internal/fakeport"
 	"wirepaxos/paxos/seal"
+	"wirepaxos/paxos/statustext"
 )
 
 // outage is a cluster in virtual time whose replicas send health reports.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 	"wirepaxos/internal/portcap"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"

@@ -1,9 +1,9 @@
 package node
 
 import (
-	"wirepaxos/internal/paxos/loopsurvey"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/loopsurvey"
 )
 
 // askSurveys sends the requests of Process.Survey.

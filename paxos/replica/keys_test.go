@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/internal/paxos/statustext"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/seal"
+	"wirepaxos/paxos/statustext"
 )
 
 // callerKeyFile does what `wirepaxos key caller` does.

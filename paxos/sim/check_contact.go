@@ -3,7 +3,7 @@ package sim
 import (
 	"encoding/binary"
 
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/wire"
 )

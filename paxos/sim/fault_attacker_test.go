@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/stranger"
 )

@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/wire"
 )

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 	"wirepaxos/paxos"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"

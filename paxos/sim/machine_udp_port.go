@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 	"wirepaxos/paxos/cluster"
 )
 

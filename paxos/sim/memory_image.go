@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unsafe"
 
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 )
 
 // image is a snapshot of the memory of a simulated process: a copy of each object that some roots

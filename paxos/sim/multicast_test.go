@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 	"wirepaxos/internal/tier"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"

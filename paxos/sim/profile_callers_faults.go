@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 )
 
 // disturb now and then pauses a machine, spoils a caller's link, or cuts a member off from the

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/sim/internal/check"

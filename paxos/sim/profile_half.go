@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 )

@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"slices"
 
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 	"wirepaxos/paxos/sim/internal/check"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 )
 
 // docs/performance.md has the rates that fast links allow. They follow from the bytes that a

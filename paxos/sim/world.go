@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"wirepaxos/internal/dataplane/simwire"
+	"wirepaxos/dataplane/simwire"
 	"wirepaxos/internal/offheap"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"

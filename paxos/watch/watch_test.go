@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/internal/paxos/statustest"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/statustest"
 )
 
 // exporter is a running exporter and the lines that it wrote.

@@ -33,7 +33,7 @@ var errHung = fmt.Errorf("it still ran after %v", hung)
 
 // hotPackages are searched for benchmarks.
 var hotPackages = []string{"./dataplane/...", "./paxos/...", "./bench/...",
-	"./internal/dataplane/...", "./internal/crc32c"}
+	"./internal/crc32c"}
 
 // coldPackages are skipped: their benchmarks do different work in each iteration.
 var coldPackages = []string{"paxos/sim", "paxos/replica/examples/sequencer"}

@@ -16,8 +16,8 @@ var stepped = []struct {
 	pkg, benchmark string
 	operations     int
 }{
-	{"internal/dataplane/header", "Put/ethernet", 20},
-	{"internal/dataplane/header", "Parse/ethernet", 20},
+	{"dataplane/header", "Put/ethernet", 20},
+	{"dataplane/header", "Parse/ethernet", 20},
 	{"dataplane/mem", "Burst/burst-1", 10},
 	{"dataplane/mem", "Burst/burst-32", 1},
 	{"dataplane/afxdp", "Rings", 1},

@@ -17,7 +17,7 @@ import (
 	"github.com/gopacket/gopacket"
 	"github.com/gopacket/gopacket/pcapgo"
 
-	"wirepaxos/internal/dataplane/capture"
+	"wirepaxos/dataplane/capture"
 	"wirepaxos/internal/debian"
 )
 

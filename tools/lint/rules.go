@@ -149,7 +149,7 @@ var core = regexp.MustCompile(`^paxos(/internal/core/.+)?$`)
 
 // impure lists what the core must not import: time and seed are its arguments, and nothing blocks.
 var impure = []string{
-	"wirepaxos/dataplane", "wirepaxos/internal/dataplane", "wirepaxos/paxos/internal/shell",
+	"wirepaxos/dataplane", "wirepaxos/paxos/internal/shell",
 	"golang.org/x/sys", "log", "math/rand", "net", "os", "sync", "syscall", "time",
 }
 
@@ -209,7 +209,6 @@ func checkClock(s *source) []fault {
 
 // layerOf returns a folder's index in layers, or -1. internal/LAYER is a part of that layer.
 func layerOf(folder string) int {
-	folder = strings.TrimPrefix(folder, "internal/")
 	return slices.IndexFunc(layers, func(top string) bool { return isWithin(folder, top) })
 }
 

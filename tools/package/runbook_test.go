@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"wirepaxos/internal/paxos/clustertest"
 	"wirepaxos/internal/releasetest"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
+	"wirepaxos/paxos/clustertest"
 	"wirepaxos/paxos/control"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/internal/dataplane/capture"
+	"wirepaxos/dataplane/capture"
 	"wirepaxos/paxos/control"
 )
 

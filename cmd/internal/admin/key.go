@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/usage"
-	"wirepaxos/internal/paxos/statustext"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/seal"
+	"wirepaxos/paxos/statustext"
 )
 
 func newKey() *cobra.Command {

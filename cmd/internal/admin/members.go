@@ -5,8 +5,8 @@ import (
 
 	"wirepaxos/cmd/internal/cli"
 	"wirepaxos/cmd/internal/usage"
-	"wirepaxos/internal/paxos/statustext"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/statustext"
 )
 
 func newAdminMembers() *cobra.Command {

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"wirepaxos/cmd/internal/cli"
-	"wirepaxos/internal/paxos/statustext"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/statustext"
 	"wirepaxos/paxos/watch"
 )
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"wirepaxos/internal/paxos/statustest"
-	"wirepaxos/internal/paxos/statustext"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/statustest"
+	"wirepaxos/paxos/statustext"
 	"wirepaxos/paxos/watch"
 )
 

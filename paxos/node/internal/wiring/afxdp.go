@@ -11,7 +11,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/afxdp"
-	"wirepaxos/internal/dataplane/nic"
+	"wirepaxos/dataplane/nic"
 	"wirepaxos/internal/netlist"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node/internal/transport"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/dataplane/netdev"
 )
 
 // DeferralWarning returns a warning if the interrupt deferral of a port's NIC does not suit the

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/afxdp"
-	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/dataplane/netdev"
 )
 
 func openPolling(t *testing.T, na, nb nic, mode string) (a, b *afxdp.Port) {

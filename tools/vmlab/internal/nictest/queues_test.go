@@ -9,7 +9,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/afxdp"
-	"wirepaxos/internal/dataplane/header"
+	"wirepaxos/dataplane/header"
 )
 
 // The NIC's hash spreads UDP flows over its queues, each with a zero-copy socket. Every frame

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane/afxdp"
-	"wirepaxos/internal/dataplane/netdev"
-	niccommands "wirepaxos/internal/dataplane/nic"
+	"wirepaxos/dataplane/netdev"
+	niccommands "wirepaxos/dataplane/nic"
 )
 
 // line returns the README's line that begins with a command, with the host's NIC and the addresses

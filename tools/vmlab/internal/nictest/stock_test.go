@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
-	"wirepaxos/internal/dataplane/netdev"
+	"wirepaxos/dataplane/netdev"
 	"wirepaxos/internal/redistest"
 	"wirepaxos/internal/stalltest"
 	"wirepaxos/internal/systemtest"

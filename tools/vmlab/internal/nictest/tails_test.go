@@ -8,8 +8,8 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/dataplane/header"
 	"wirepaxos/dataplane/porttest"
-	"wirepaxos/internal/dataplane/header"
 )
 
 // Long packets and tails work in the best mode that the driver has for them, and tails take no

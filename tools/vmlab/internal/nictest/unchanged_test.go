@@ -15,8 +15,8 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"wirepaxos/internal/dataplane/netdev"
-	niccommands "wirepaxos/internal/dataplane/nic"
+	"wirepaxos/dataplane/netdev"
+	niccommands "wirepaxos/dataplane/nic"
 	"wirepaxos/internal/ethtool"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/dataplane/header"
 	"wirepaxos/dataplane/porttest"
-	"wirepaxos/internal/dataplane/header"
 )
 
 // Zero-copy sockets pass the conformance suite of all ports, on both link layers.

@@ -1,2 +1,0 @@
-// Package statustext prints the answers of package control for operators.
-package statustext
