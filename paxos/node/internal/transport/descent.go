@@ -55,7 +55,7 @@ const (
 )
 
 // descends handles a frame of a process that is not admitted. It admits one that needs no proof,
-// and reports whether it has.
+// and reports whether it has. It asks any other.
 func (t *Transport) descends(h *paxos.FrameHeader) bool {
 	d := &t.descents[h.Sender]
 	latest, by := t.config.Logs.Witness(h.Sender).Latest(h.Sender)
@@ -66,6 +66,9 @@ func (t *Transport) descends(h *paxos.FrameHeader) bool {
 		*d = descent{admitted: d.admitted, asked: h.Incarnation, position: latest, token: t.token()}
 	}
 	t.noteVerdict(h.Sender, h.Incarnation)
+	if d.admitted != h.Incarnation && t.now >= d.due {
+		t.askForProof(h.Sender)
+	}
 	return d.admitted == h.Incarnation
 }
 
@@ -80,11 +83,8 @@ func (t *Transport) noteVerdict(id paxos.NodeID, start paxos.Incarnation) {
 // refused one may make its rollback check, which tells it what to do.
 func (t *Transport) withholds(m *paxos.Message) bool {
 	d := &t.descents[m.From]
-	if d.admitted == m.FromIncarnation { // by a proof earlier in this frame
+	if d.admitted == m.FromIncarnation { // perhaps by a proof earlier in this frame
 		return false
-	}
-	if t.now >= d.due {
-		t.askForProof(m.From)
 	}
 	return m.Kind != wire.KindRecall || !d.refuses(m.FromIncarnation)
 }
@@ -107,21 +107,26 @@ func isQuestion(m *paxos.Message) bool {
 	return m.Flags&(flagDescent|wire.FlagLast) == flagDescent && len(m.Data) >= questionSize
 }
 
-// sendProof answers a question.
+// sendProof answers the question of a peer.
 func (t *Transport) sendProof(m *paxos.Message) {
+	var contains bool
+	t.links.response, contains = t.prove(m, &t.links.descent)
+	t.Send(0, &t.links.response)
+	if !t.rx.isSuspect && !t.config.Confined.Has(m.From) {
+		t.config.Logs.Asked(m.From, contains)
+	}
+}
+
+// prove returns the answer to a question, with its data in b, and whether the log has the position.
+func (t *Transport) prove(m *paxos.Message, b *[proofSize]byte) (paxos.Message, bool) {
 	asked := group.WALPosition{JoinEpoch: paxos.Epoch(le.Uint32(m.Data[offAskedEpoch:])),
 		Sequence: le.Uint64(m.Data[offAskedSequence:])}
 	proof := t.config.Logs.Prove(paxos.NodeID(le.Uint16(m.Data[offAskedNode:])), asked.Sequence)
-	b := t.links.descent[:]
 	le.PutUint64(b[offProofLast:], proof.Last)
 	le.PutUint64(b[offProofEnd:], proof.End)
 	le.PutUint32(b[offProofEpoch:], uint32(proof.JoinEpoch))
-	t.links.response = paxos.Message{Kind: wire.KindPath, Flags: flagDescent | wire.FlagLast,
-		To: m.From, Sequence: m.Sequence, Data: b}
-	t.Send(0, &t.links.response)
-	if !t.rx.isSuspect && !t.config.Confined.Has(m.From) {
-		t.config.Logs.Asked(m.From, proof.Contains(asked))
-	}
+	return paxos.Message{Kind: wire.KindPath, Flags: flagDescent | wire.FlagLast, To: m.From,
+		Sequence: m.Sequence, Data: b[:]}, proof.Contains(asked)
 }
 
 // takeProof handles a Path with the flag last, and reports whether it has answered a question.
@@ -158,7 +163,7 @@ func (t *Transport) judge(id paxos.NodeID, answer *paxos.Message) {
 	t.noteVerdict(id, answer.FromIncarnation)
 }
 
-// refusalNs is how long the status shows a refusal after the last message of its process.
+// refusalNs is how long the status shows a refusal after the last frame of its process.
 const refusalNs = 4 * health.Interval
 
 // verdictOn returns why the process that is heard as a node is refused, or group.Unknown.

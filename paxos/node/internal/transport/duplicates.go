@@ -116,7 +116,7 @@ func (t *Transport) handlePathAnswer(m *paxos.Message) {
 		return
 	}
 	if m.Flags&flagNotice != 0 {
-		if !t.rx.isSuspect {
+		if !t.withholds(m) {
 			t.handleNotice(m.Data)
 		}
 		return

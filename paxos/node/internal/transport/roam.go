@@ -55,6 +55,9 @@ type candidate struct {
 	due         paxos.Time    // of the next challenge
 	told        bool          // the notices of a duplicate have gone out
 
+	proof     paxos.Message // the answer to its last question (descent.go), if its Kind is set
+	proofData [proofSize]byte
+
 	own, present responder // the candidate, and the process at the peer's present address
 }
 
@@ -114,7 +117,9 @@ func (t *Transport) handleCandidate(p *peer, from dataplane.Addr, owner *peer,
 		token, standing := responseIn(&m)
 		switch {
 		case drop != paxos.DropNone || m.Kind != wire.KindPath || token < paths.Challenge:
-		case m.Flags&flagDescent != 0: // it must not displace the response that is owed
+		case isQuestion(&m): // it heeds a notice only after the answer
+			c.proof, _ = t.prove(&m, &c.proofData)
+		case m.Flags&flagDescent != 0:
 		case m.Flags&wire.FlagLast == 0:
 			c.owed = t.answerChallenge(&m)
 		case c.older && m.Flags&flagOlder == 0: // it has not repeated its rollback check
@@ -283,6 +288,10 @@ func (t *Transport) sendChallenge(p *peer, to dataplane.Peer, token uint64) {
 	b.w.Append(&m)
 	if c.owed.Kind != 0 && token != 0 {
 		b.w.Append(&c.owed)
+	}
+	if c.proof.Kind != 0 && token == c.token {
+		b.w.Append(&c.proof)
+		c.proof.Kind = 0
 	}
 	if token != 0 && t.isProven(p) {
 		t.addNotice(p, token == c.token)
