@@ -332,6 +332,7 @@ func (o *ordinary) onStep(v *place, s *node.Stepped) {
 	isVote := func(m paxos.Message) bool {
 		return m.Kind == wire.KindPromise || m.Kind == wire.KindAccepted
 	}
+	isHeard := func(m paxos.Message) bool { return m.Kind == wire.KindHeard }
 	for i := 0; i < len(s.In) && v.process.AwaitsPeers(); i++ {
 		if from := o.senderOf(&s.In[i]); from != nil {
 			v.process.Received(from)
@@ -345,6 +346,9 @@ func (o *ordinary) onStep(v *place, s *node.Stepped) {
 			o.noteJoinEpoch(v)
 			o.checkNoCopy(v, "votes")
 			o.model.Voted(v.process)
+		} else if len(s.Out.Log) > 0 && slices.ContainsFunc(s.Out.After, isHeard) {
+			o.noteJoinEpoch(v)
+			o.model.Voted(v.process) // the leader gets the position of that record
 		}
 		return
 	}
@@ -356,7 +360,7 @@ func (o *ordinary) onStep(v *place, s *node.Stepped) {
 	}
 	for i := range s.In {
 		m := &s.In[i]
-		if !isVote(*m) {
+		if !isVote(*m) && !isHeard(*m) {
 			continue
 		}
 		isOwnBallot := int(m.Ballot.Proposer()) == v.member

@@ -128,7 +128,8 @@ func (m *Model) SetJoinEpoch(p *Process, epoch int) {
 	}
 }
 
-// Voted records a promise or vote of a process.
+// Voted records a promise or vote of a process, or another record that it acknowledges. That makes
+// its directory the valid one, unless a voter remembers a vote that it lacks. Then none is valid.
 func (m *Model) Voted(p *Process) {
 	p.hasVoted = true
 	d := p.Directory
@@ -138,8 +139,12 @@ func (m *Model) Voted(p *Process) {
 	if m.newest == nil {
 		m.newest = map[Voter]int{}
 	}
+	isRefused := slices.ContainsFunc(m.processes, func(q *Process) bool { return m.refuses(q, p) })
 	m.votes++
 	m.newest[d.Voter] = m.votes
+	if isRefused {
+		return
+	}
 	d.vote, d.twin = m.votes, false
 	d.lostEnd = false
 }

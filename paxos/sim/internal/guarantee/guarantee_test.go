@@ -181,6 +181,17 @@ func TestWitnessMustGetTheFramesOfTheCopy(t *testing.T) {
 	}
 }
 
+func TestBackupThatVotesBehindAWitnessLeavesNoDirectoryValid(t *testing.T) {
+	s := newSite()
+	old := s.backup(3)
+	s.write()
+	s.End(s.p[3])
+	s.Voted(s.start(4, old))
+	if s.IsValid(old) || s.IsValid(s.p[3].Directory) {
+		t.Error("a directory that lacks a vote is valid")
+	}
+}
+
 func TestValidDirectoryHasTheNewestVotes(t *testing.T) {
 	s := newSite()
 	backup, own := s.backup(3), s.p[3].Directory
