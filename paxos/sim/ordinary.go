@@ -87,9 +87,11 @@ type memberChange struct {
 }
 
 // newOrdinary founds a cluster, and takes a backup of each member.
-func newOrdinary(w *world, seed uint64) *ordinary {
+func newOrdinary(w *world, seed uint64, plainLedger bool) *ordinary {
 	o := &ordinary{history: newHistory(w, seed, places), loads: [2]int64{100}}
-	o.kind = drawLedgerKind(w, newRandom(seed, "ledger"))
+	if !plainLedger {
+		o.kind = drawLedgerKind(w, newRandom(seed, "ledger"))
+	}
 	timeout := int64(w.plan.file.Timing.LeaderTimeout)
 	o.model = guarantee.Model{Network: o, Keyed: o.keys != nil, NoticeNs: 2*s + 5*timeout,
 		LeaveNs: 1*s + 5*timeout}

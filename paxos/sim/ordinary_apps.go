@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"bytes"
+	"encoding/binary"
 	"slices"
 
 	"wirepaxos/paxos"
@@ -8,7 +10,8 @@ import (
 
 // The seed of a history chooses what its ledger is like. These checks then hold too:
 //
-//   - "database": a database gets each command once, and never stops its replica.
+//   - "database": a database gets each command once, and never stops its replica. The checkpoint
+//     has no copy of its state.
 //   - "events": all replicas emit the same events. A replica's events have no gap while the logs of
 //     all its peers reach back far enough (Q31).
 //   - "replay": a restart would repeat only a few seconds of work.
@@ -59,8 +62,21 @@ func (o *ordinary) applyForATick(v *place) {
 	if err := l.replica.Failure(); err != nil && o.model.IsValid(v.directory) {
 		o.w.suite.Fail("database", "%v stops: %v", v, err)
 	}
+	o.checkOmission(v)
 	o.checkReplay(v)
 	o.checkEventGap(v)
+}
+
+// checkOmission fails if the checkpoint of a replica with a database has a part of its state.
+func (o *ordinary) checkOmission(v *place) {
+	const probed = 8 // the first writes may precede the feature level for that
+	file := v.syncedCheckpoint()
+	if !o.kind.hasDatabase || file == nil || len(v.app.hashes) <= probed {
+		return
+	}
+	if bytes.Contains(file.synced, binary.LittleEndian.AppendUint64(nil, v.app.hashes[probed])) {
+		o.w.suite.Fail("database", "the checkpoint of %v has a copy of its database", v)
+	}
 }
 
 // checkReplay fails if a process with a sound disk has worked for too long without a checkpoint.

@@ -216,6 +216,21 @@ var shrunkHistories = []struct {
 		{verb: repairLinks, at: 0},
 		{verb: repairLinks, at: 1},
 		{afterMs: 5371, verb: keepQuiet}}},
+	{"a copy whose frames always come just after those of an empty process", 8100480, []step{
+		{verb: moveName, at: 3, member: 3},
+		{verb: startEmpty, at: 4, member: 2},
+		{afterMs: 1000, verb: startBackup, at: firstTestHost + 1, member: 2},
+		{afterMs: 25700, verb: startBackup, at: firstTestHost + 2, member: 3},
+		{verb: keepQuiet}}},
+	{"a copy whose witnesses have restarted since the backup", 820097, []step{
+		{verb: stopProcess, at: 0},
+		{verb: startProcess, at: 0},
+		{afterMs: 3000, verb: stopProcess, at: 1},
+		{verb: startProcess, at: 1},
+		{afterMs: 3000, verb: startBackup, at: 3, member: 3},
+		{afterMs: 8000, verb: killProcess, at: 2},
+		{verb: moveName, at: 3, member: 3},
+		{afterMs: 5000, verb: keepQuiet}}},
 	{"zeros just after a crash and a start", 179942169600064, zerosAfterACrash(0)},
 	{"zeros a second after a crash and a start", 179942169600064, zerosAfterACrash(1000)},
 }
@@ -257,7 +272,8 @@ var misledNodes = []step{
 
 func TestShrunkHistories(t *testing.T) {
 	for _, c := range shrunkHistories {
-		r := Run(Config{Seed: c.seed, Profile: ordinaryProfile(t), steps: &c.steps})
+		r := Run(Config{Seed: c.seed, Profile: ordinaryProfile(t), steps: &c.steps,
+			plainLedger: true})
 		if r.Violation != nil {
 			t.Errorf("%s: %v", c.name, r.Violation)
 		} else if !has(r.Features, insidePromise) {

@@ -18,6 +18,8 @@ type Config struct {
 
 	// steps replaces those that the profile "ordinary" draws. A pointer keeps Config comparable.
 	steps *[]step
+	// plainLedger keeps that profile from drawing a kind of ledger, which would change the timing.
+	plainLedger bool
 }
 
 // Result is the outcome of a run.
@@ -79,7 +81,7 @@ func play(cfg *Config) (w *world) {
 		newHistory(w, cfg.Seed, historyMachines).playCallers()
 	case cfg.Profile.ordinary:
 		w = emptyWorld(cfg)
-		o := newOrdinary(w, cfg.Seed)
+		o := newOrdinary(w, cfg.Seed, cfg.plainLedger)
 		if cfg.steps != nil {
 			o.replay(*cfg.steps)
 		} else {

@@ -272,6 +272,7 @@ func TestUnreadableVotesStay(t *testing.T) {
 // The group commits that a reset could not see must not pass for later ones when they come back.
 func TestResetOutranksUnreadableGroups(t *testing.T) {
 	x := newOnFiles(t)
+	x.Skip(MaxSkip)
 	x.files.unreadable = map[place]bool{}
 	for i := range paxos.Instance(5) {
 		x.accept(i, batchOf(i), 0)

@@ -84,6 +84,9 @@ func (t *Transport) keepsCandidate(p *peer) bool {
 	if t.isOnTrial(p) || owesNotice {
 		return t.now < c.due+t.holdTime(p)
 	}
+	if c.told && t.now >= c.due-t.holdTime(p)/2 { // at c.due its own frame may always come first
+		return false
+	}
 	return t.now < c.due && !c.own.standing.Yielded
 }
 

@@ -41,7 +41,8 @@ func (q *Process) remembers(p *Process) bool {
 // refuses reports whether q has a member's valid directory, and evidence against p. It has none
 // against a process without a vote, or under another join epoch.
 func (m *Model) refuses(q, p *Process) bool {
-	return m.IsValid(q.Directory) && slices.Contains(m.voters, p.Directory.Voter) && q.remembers(p)
+	lacksVotes := slices.Contains(m.voters, p.Directory.Voter) && !m.isComplete(p.Directory)
+	return lacksVotes && m.IsValid(q.Directory) && q.remembers(p)
 }
 
 // LoseEnd records that a directory has zeros in place of its last writes, and that its last vote

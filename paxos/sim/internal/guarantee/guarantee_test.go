@@ -192,6 +192,16 @@ func TestBackupThatVotesBehindAWitnessLeavesNoDirectoryValid(t *testing.T) {
 	}
 }
 
+func TestReadmittedMemberStaysValid(t *testing.T) {
+	s := newSite()
+	s.SetJoinEpoch(s.p[3], 2)
+	s.Delivered(s.p[1], 2, []Voter{{1, 1}, {2, 1}, {3, 2}}, founders)
+	s.write()
+	if !s.IsValid(s.p[3].Directory) {
+		t.Error("the votes of its earlier join epoch count against it")
+	}
+}
+
 func TestValidDirectoryHasTheNewestVotes(t *testing.T) {
 	s := newSite()
 	backup, own := s.backup(3), s.p[3].Directory
