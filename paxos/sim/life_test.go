@@ -132,9 +132,12 @@ func (l *life) write() {
 	l.growLog(before)
 }
 
-// growLog lets the clients write until the logs have more segments than before.
+// growLog lets the clients write until the logs have more segments than before. They may have
+// reached their usual size, so the checkpoints of one machine are late meanwhile.
 func (l *life) growLog(before int) {
+	l.machines[0].writeLagNs = 200 * ms
 	l.until("a log has grown", l.machines[:1], func(*machine) bool { return l.segments() > before })
+	l.machines[0].writeLagNs = 0
 }
 
 // segments counts those of all running logs.

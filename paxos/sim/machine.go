@@ -21,6 +21,8 @@ import (
 // machine runs the nodes of one endpoint in one process with one loop. Its clock and its disk
 // outlive the process.
 type machine struct {
+	writeLagNs int64 // delays checkpoints and other small files, but not the log
+
 	w        *world
 	name     string
 	index    int // its network address
@@ -260,6 +262,7 @@ func (m *machine) state(id uint16) (*statedir.State, error) {
 func (m *machine) writeLater(e *wal.Work) {
 	m.writes = append(m.writes, e)
 	delay := m.random.between(50*us, 5*ms) + m.w.faults.delayWrite(m) + m.snapshotDelay()
+	delay += m.writeLagNs
 	m.afterDisk(m.w.now+delay, func() {
 		m.writes = slices.DeleteFunc(m.writes,
 			func(other *wal.Work) bool { return other == e })

@@ -7,16 +7,17 @@ func TestOneBadDisk(t *testing.T) {
 	for name, steps := range map[string][]step{
 		"a restore, and a restart of all": {
 			{verb: takeBackup, at: 2},
+			{verb: burstLoad, at: 0},
 			{afterMs: 2000, verb: killProcess, at: 1},
 			{afterMs: 2000, verb: killProcess, at: 0},
 			{verb: killProcess, at: 2},
 			{verb: startBackup, at: 2, member: 3},
 			{verb: startProcess, at: 1},
-			{afterMs: 5000, verb: killProcess, at: 2}, // it has promised often since
+			{afterMs: 5000, verb: killProcess, at: 2},
 			{verb: startProcess, at: 2},
 			{afterMs: 10000, verb: startProcess, at: 0},
 			{verb: keepQuiet},
-			{afterMs: 2000, verb: killProcess, at: 0}, // the doubt has ended for good
+			{afterMs: 2000, verb: killProcess, at: 0}, // it has rejoined for good
 			{verb: killProcess, at: 1},
 			{verb: killProcess, at: 2},
 			{verb: startProcess, at: 1},
@@ -42,7 +43,8 @@ func TestOneBadDisk(t *testing.T) {
 			{verb: keepQuiet}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := Run(Config{Seed: 368, Profile: ordinaryProfile(t), steps: &steps})
+			r := Run(Config{Seed: 368, Profile: ordinaryProfile(t), steps: &steps,
+				plainLedger: true})
 			if r.Violation != nil {
 				t.Error(r.Violation)
 			} else if !has(r.Features, insidePromise) || len(r.steps) != len(steps) {
