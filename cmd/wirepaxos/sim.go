@@ -41,10 +41,9 @@ serve every client again and bring all learners to the same state.
 A seed always gives the same run, to the byte. For a seed that fails, the command that
 replays it is printed, and the exit status is 1.` + usage.More +
 			`Independent checkers see every step. They check agreement, order, exactly-once
-delivery, acknowledged values, ballots, promises, trimming and linearizability.
-
-The profiles "ordinary" and "copies" compose small steps, and check docs/guarantees.md. They
-shrink a history that fails, and print its steps. In --trace, a step is a line with "==".
+delivery, acknowledged values, ballots, promises, trimming and linearizability. The profiles
+"ordinary" and "copies" compose small steps, and check docs/guarantees.md. They shrink a
+history that fails, and print its steps. In --trace, a step is a line with "==".
 
 Profiles:` + profiles.String(),
 		Example: `  wirepaxos sim --seeds 2000 --profile chaos
