@@ -60,11 +60,11 @@ func locateWith(ctx context.Context, f *cluster.File, id uint16, iface,
 		return located, err
 	}
 	n, missing := f.Find(cluster.Replica, located)
-	if err == nil && missing == nil && (id == 0 || m.has(ctx, n) || !m.has(ctx, last)) {
-		return located, nil
-	}
 	address := config.AddressOf(f, last)
 	last.ID = bootstrap.Charter{Servers: config.Servers(f)}.At(address).ID
+	if err == nil && missing == nil && !m.staysAt(ctx, last, n, id != 0) {
+		return located, nil
+	}
 	if last.ID == 0 {
 		for last.ID = 1; slices.ContainsFunc(f.Nodes,
 			func(n cluster.Node) bool { return n.ID == last.ID }); {
@@ -75,6 +75,16 @@ func locateWith(ctx context.Context, f *cluster.File, id uint16, iface,
 		}
 	}
 	return Locate(ctx, f, last.ID, iface)
+}
+
+// staysAt reports whether a replica keeps its last address, in place of that of the located node.
+// last has the id that the list gives that address, or 0. isChosen says that the user has named the
+// located node.
+func (m *machine) staysAt(ctx context.Context, last, located cluster.Node, isChosen bool) bool {
+	if isChosen {
+		return !m.has(ctx, located) && m.has(ctx, last)
+	}
+	return last.ID != 0 && m.has(ctx, last)
 }
 
 // lastNode returns the node of a state directory at its last address, if it has a cluster.
@@ -138,9 +148,11 @@ func (m *machine) interfaceOf(n cluster.Node) string {
 	return m.interfaces[n.IP.String()]
 }
 
-// has reports whether the address of a node is one of this machine.
+// has reports whether the address of a node is one of this machine. So is every loopback address,
+// although the interface lists only one.
 func (m *machine) has(ctx context.Context, n cluster.Node) bool {
-	return m.interfaceOf(n) != "" || n.Address != "" && m.resolvesHere(ctx, n.Address)
+	isLocal := m.interfaceOf(n) != "" || n.IP.IsLoopback()
+	return isLocal || (n.Address != "" && m.resolvesHere(ctx, n.Address))
 }
 
 // find returns the only node of this machine.

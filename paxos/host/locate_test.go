@@ -82,3 +82,26 @@ func TestAlternativeNames(t *testing.T) {
 		}
 	}
 }
+
+// A start without --id must not move a replica to the address of its neighbour on the loopback, and
+// one with --id must be able to move it back.
+func TestReplicaStaysAtItsAddress(t *testing.T) {
+	m := &machine{interfaces: map[string]string{"127.0.0.1": "lo", "10.0.0.1": "eth1"}}
+	at := func(id uint16, ip string) cluster.Node {
+		return cluster.Node{ID: id, IP: netip.MustParseAddr(ip)}
+	}
+	for name, c := range map[string]struct {
+		last, located  cluster.Node
+		isChosen, want bool
+	}{
+		"no id on the loopback":    {at(3, "127.0.0.3"), at(1, "127.0.0.1"), false, true},
+		"an id on the loopback":    {at(1, "127.0.0.1"), at(3, "127.0.0.3"), true, false},
+		"a moved disk":             {at(3, "10.0.0.3"), at(1, "10.0.0.1"), false, false},
+		"an address that has gone": {at(0, "127.0.0.3"), at(1, "127.0.0.1"), false, false},
+		"the id of another host":   {at(1, "10.0.0.1"), at(3, "10.0.0.3"), true, true},
+	} {
+		if got := m.staysAt(t.Context(), c.last, c.located, c.isChosen); got != c.want {
+			t.Errorf("%s: it stays: %v", name, got)
+		}
+	}
+}

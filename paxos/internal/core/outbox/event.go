@@ -358,7 +358,8 @@ func (e *Event) forkText() string {
 		other = fmt.Sprintf("learner %d", e.Node)
 	}
 	return fmt.Sprintf("delivery has stopped: the log has forked below instance %d, as %s shows. "+
-		"Restored backups cause this. Both histories are kept: stop all nodes, and "+
+		"Restored backups cause this. If this process is a test copy, stop only the copies. "+
+		"Otherwise both histories are kept: stop all nodes, and "+
 		"choose one with `wirepaxos cluster recover` (RUNBOOK.md, \"A lost quorum\")",
 		e.Instance, other)
 }
