@@ -266,6 +266,8 @@ func (a *Acceptor) Silence() string {
 	switch {
 	case a.rollback.behind && a.rollback.plain:
 		return outbox.BehindText + outbox.RecoveryAdvice
+	case a.rollback.behind && a.rollback.by == 0:
+		return outbox.MarkedText
 	case a.rollback.behind:
 		return outbox.DivergedText + outbox.RecoveryAdvice
 	case a.rollback.asks:

@@ -36,7 +36,8 @@ func (o *nodeFlags) found(f *cluster.File, role cluster.Roles) (*cluster.File, [
 	if notListed != nil { // the list may lack a replica that has run before
 		s.Nodes = []uint16{unlisted}
 	}
-	start := host.Start{Socket: o.socket, Interface: o.iface, NoFound: o.noFound}
+	start := host.Start{Socket: o.socket, Interface: o.iface, NoFound: o.noFound,
+		IsClient: role == cluster.Client}
 	start.Prepare = func(id uint16) error {
 		if id == unlisted {
 			return notListed

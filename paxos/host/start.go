@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 
-	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/node"
 )
 
@@ -12,6 +11,7 @@ import (
 type Start struct {
 	Socket    *Socket
 	Interface string // as for Locate
+	IsClient  bool   // the process runs a client, which has no state directory
 	NoFound   bool   // the node only joins a cluster
 
 	// Prepare gets the node's id in the file before the node waits for others. It may change the
@@ -47,7 +47,7 @@ func (st *Start) locate(ctx context.Context, s *node.Spec) (uint16, error) {
 	if s.File.Cluster != 0 {
 		return id, nil
 	}
-	if n, err := s.File.Node(id); err == nil && n.Roles == cluster.Client {
+	if st.IsClient {
 		return Locate(ctx, s.File, id, st.Interface)
 	}
 	return locateWith(ctx, s.File, id, st.Interface, s.StateDir)

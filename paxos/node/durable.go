@@ -84,6 +84,7 @@ func (n *Node) openLog(c *Config, id uint16, s *statedir.State, ac *paxos.Accept
 func (r *acceptorRole) resumeDoubt(c *Config, id paxos.NodeID, old *wal.Recovery) {
 	if old.RolledBack() {
 		r.NoteBehind()
+		c.warn("acceptor %d does not vote: %s", id, r.Silence())
 		return
 	}
 	r.Doubt()

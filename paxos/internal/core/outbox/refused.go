@@ -17,6 +17,8 @@ const (
 	// These say why an acceptor is silent.
 	BehindText = "its log is older than another node has recorded, as after a restore: " +
 		RestoreAdvice
+	MarkedText = "an earlier start has found that its log lacks votes that another node has " +
+		"heard. Start the other nodes, which decide whether it may rejoin: " + seeRefused
 	DivergedText = "another node has heard votes that its log lacks, and may know nothing of " +
 		"this log. If this process is a test copy, stop it. Otherwise it does not rejoin by " +
 		"itself: " + seeRefused
