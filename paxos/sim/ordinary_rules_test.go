@@ -77,3 +77,27 @@ func TestCopiesOfAMajorityAreRefused(t *testing.T) {
 		}
 	}
 }
+
+// Node 1 is down in the run of node 3 that the backup is from, and is its only witness. The backup
+// rejoins all the same, since node 3 has named its earlier runs (D3).
+func TestBackupOfAnUnheardRunRejoins(t *testing.T) {
+	steps := []step{
+		{verb: stopProcess, at: 0},
+		{verb: stopProcess, at: 2},
+		{verb: startProcess, at: 2},
+		{verb: burstLoad, at: 1},
+		{afterMs: 8000, verb: takeBackup, at: 2},
+		{verb: stopProcess, at: 1},
+		{verb: stopProcess, at: 2},
+		{verb: startProcess, at: 0},
+		{verb: startProcess, at: 2},
+		{afterMs: 8000, verb: burstLoad, at: 0},
+		{afterMs: 5000, verb: killProcess, at: 2},
+		{verb: startProcess, at: 1},
+		{afterMs: 3000, verb: startBackup, at: 2, member: 3},
+		{afterMs: 8000, verb: keepQuiet}}
+	r := Run(Config{Seed: 368, Profile: ordinaryProfile(t), steps: &steps, plainLedger: true})
+	if r.Violation != nil || !has(r.Features, insidePromise) || !has(r.Features, admittedVoters) {
+		t.Errorf("%v, with %v", r.Violation, r.Features)
+	}
+}

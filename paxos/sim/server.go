@@ -179,8 +179,13 @@ func (v *server) open(r *storage.Bootstrap) error {
 	return nil
 }
 
+const admittedVoters = "voters that were admitted"
+
 func (v *server) onNotice(n node.Notice) {
 	v.w.trace.event(v.machine, "%v: %v", n.Role, n.Event)
+	if n.Event.Kind == paxos.EventLetIn {
+		v.w.features[admittedVoters]++
+	}
 	if n.Event.Kind == paxos.EventLeading {
 		v.w.leaders++
 		v.w.leadersInFaults++ // they never end

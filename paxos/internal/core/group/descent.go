@@ -51,14 +51,26 @@ func (s *Skips) Last(end, limit uint64) uint64 {
 	return min(end, limit)
 }
 
-// runs has the latest runs of an acceptor in which a node has heard it, the newest first. An entry
-// is the upper bits of a position plus one, or 0.
-type runs [keptRuns]uint32
+// Runs returns the runs before the present one. They are those in which a backup of the log may
+// end.
+func (s *Skips) Runs() (r Runs) {
+	for i, k := range s.list[:keptRuns] {
+		if k.before != 0 {
+			r[i] = runOf(k.after)
+		}
+	}
+	return r
+}
+
+// Runs has the latest runs of an acceptor's log, the newest first. An entry is the upper bits of a
+// position plus one, or 0.
+type Runs [keptRuns]uint32
 
 func runOf(position uint64) uint32 { return uint32(position>>runBits) + 1 }
 
-func (r *runs) add(position uint64) {
-	if run := runOf(position); run != r[0] {
+// add puts a run first, unless it is 0 or known.
+func (r *Runs) add(run uint32) {
+	if run != 0 && !slices.Contains(r[:], run) {
 		copy(r[1:], r[:])
 		r[0] = run
 	}
@@ -66,7 +78,7 @@ func (r *runs) add(position uint64) {
 
 // has reports whether a position is of one of these runs. One before the first skip counts too: it
 // is from release 0.11.0 or earlier, which kept no runs.
-func (r *runs) has(position uint64) bool {
+func (r *Runs) has(position uint64) bool {
 	return position < MinSkip || slices.Contains(r[:], runOf(position))
 }
 
@@ -98,6 +110,25 @@ func (p Proof) Contains(w WALPosition) bool {
 // Latest returns the last position that was heard of a node, and the incarnation that sent it.
 func (p *Positions) Latest(id wire.NodeID) (WALPosition, wire.Incarnation) {
 	return p.of[id].latest, p.of[id].by
+}
+
+// Learn notes the earlier runs that an admitted process of a node has named. So a node also knows
+// those in which it was down, or no member yet. The named ones are the latest, and come first.
+func (p *Positions) Learn(id wire.NodeID, earlier *Runs) {
+	var known Runs
+	for _, run := range slices.Backward(p.runs[id][:]) {
+		if !slices.Contains(earlier[:], run) {
+			known.add(run)
+		}
+	}
+	for _, run := range slices.Backward(earlier[:]) {
+		known.add(run)
+	}
+	if latest := p.of[id].latest; latest != (WALPosition{}) {
+		known.add(runOf(latest.Sequence))
+	}
+	p.Changed = p.Changed || known != p.runs[id]
+	p.runs[id] = known
 }
 
 // Judge decides on the proof that a process of a node has given for Latest (D2). If its log has

@@ -80,6 +80,30 @@ func TestDescent(t *testing.T) {
 	}
 }
 
+// A node that joins late has heard none of the earlier runs, and learns them from their log.
+func TestLateWitnessKnowsABackup(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	var original directory
+	var witness Positions
+	original.start(random)
+	original.vote()
+	backup := original
+	for range keptRuns - 1 {
+		original.start(random)
+		original.vote()
+	}
+	witness.add(1, WALPosition{1, original.end}, 8)
+	before := judge(&witness, &backup)
+	witness.Learn(1, new(original.skips.Runs()))
+	if after := judge(&witness, &backup); before != Diverged || after != Behind {
+		t.Errorf("the backup is judged as %d, and then as %d", before, after)
+	}
+	witness.Changed = false
+	if witness.Learn(1, new(original.skips.Runs())); witness.Changed {
+		t.Error("the same runs have to be written again")
+	}
+}
+
 func TestProofOfAnotherJoinEpoch(t *testing.T) {
 	for epoch, want := range []bool{0: true, 1: false, 2: false, 3: true} {
 		proof := Proof{JoinEpoch: wire.Epoch(epoch), Last: 4, End: 9}

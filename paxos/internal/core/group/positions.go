@@ -12,7 +12,7 @@ import (
 // Positions.
 type Positions struct {
 	of       [wire.MaxNodes]ackedPositions
-	runs     [wire.MaxNodes]runs
+	runs     [wire.MaxNodes]Runs
 	diverged [wire.MaxNodes]wire.Incarnation // see Judge; not on disk
 
 	Own Skips
@@ -52,7 +52,7 @@ func (p *Positions) add(id wire.NodeID, w WALPosition, by wire.Incarnation) {
 	}
 	if w.IsAfter(p.of[id].latest) {
 		p.Changed = true
-		p.runs[id].add(w.Sequence)
+		p.runs[id].add(runOf(w.Sequence))
 	}
 	p.of[id].add(w, by)
 }
@@ -92,7 +92,7 @@ func (p *Positions) Encode(b []byte) (n int) {
 		}
 	}
 	for id := range p.runs {
-		if p.runs[id][1] == 0 || n == MaxPositionBytes { // the position implies the first
+		if p.runs[id] == (Runs{}) || n == MaxPositionBytes {
 			continue
 		}
 		e := entry(tagRuns + id)
@@ -109,7 +109,7 @@ func (p *Positions) Decode(b []byte) {
 		switch tag := le.Uint32(b[offNode:]); {
 		case tag < wire.MaxNodes:
 			p.of[tag].decode(b)
-			p.runs[tag].add(p.of[tag].latest.Sequence)
+			p.runs[tag].add(runOf(p.of[tag].latest.Sequence))
 		case tag-tagRuns < wire.MaxNodes:
 			for i := range keptRuns {
 				p.runs[tag-tagRuns][i] = le.Uint32(b[offRuns+4*i:])

@@ -8,6 +8,7 @@ package health
 import (
 	"encoding/binary"
 
+	"wirepaxos/paxos/internal/core/group"
 	"wirepaxos/paxos/internal/core/wire"
 )
 
@@ -35,16 +36,18 @@ type Report struct {
 	Version   [48]byte // of the program, padded with zeros
 
 	Narrow wire.NodeID // it leads, and values wait for its link to this node; 0: they do not
+	Runs   group.Runs  // the earlier runs of its acceptor's log (D3)
 }
 
 // ReportSize is the length of an encoded Report. A later release may append to it.
-const ReportSize = offNarrow + 1
+const ReportSize = offRuns + 4*len(group.Runs{})
 
 const (
 	offBehind, offHears, offVoters, offEpoch  = 8, 16, 24, 32
 	offLeader, offState, offVotes, offBlocked = 36, 37, 38, 39
 	offVersion                                = 40
 	offRefuses, offNarrow                     = 88, 89 // earlier releases end before one of these
+	offRuns                                   = 90
 )
 
 var le = binary.LittleEndian
@@ -68,6 +71,9 @@ func (r *Report) Encode(b *[ReportSize]byte) {
 	}
 	b[offNarrow] = uint8(r.Narrow)
 	copy(b[offVersion:], r.Version[:])
+	for i, run := range r.Runs {
+		le.PutUint32(b[offRuns+4*i:], run)
+	}
 }
 
 // Decode reads a report, and reports whether b is one. A state of a later release becomes Unready,
@@ -85,6 +91,11 @@ func Decode(b []byte) (r Report, ok bool) {
 		Blocked: b[offBlocked] != 0, Refuses: len(b) > offRefuses && b[offRefuses] != 0}
 	if len(b) > offNarrow && b[offNarrow] < wire.MaxNodes {
 		r.Narrow = wire.NodeID(b[offNarrow])
+	}
+	if len(b) >= ReportSize {
+		for i := range r.Runs {
+			r.Runs[i] = le.Uint32(b[offRuns+4*i:])
+		}
 	}
 	for i, c := range b[offVersion:offRefuses] {
 		if c <= ' ' || c > '~' {
