@@ -55,8 +55,9 @@ func restoreMajority(t *testing.T, lost, later int) {
 		must(t, os.Rename(dir(backup, i), dir(p.state, i)))
 	}, 0, 1)
 	write(0, "after", later)
+	// The third forgets the positions that it has recorded. Otherwise it refuses the two.
 	notes, _ := filepath.Glob(filepath.Join(dir(p.state, 2), "*.end")) // the pattern is sound
-	must(t, os.Remove(notes[0]))                                       // or else it may refuse the two, as in the next test
+	must(t, os.Remove(notes[0]))
 	p.start(2)
 	for i, key := range []string{"after", "", "before"} {
 		await(t, fmt.Sprint("replica ", i+1, " says that the log has forked"), func() bool {

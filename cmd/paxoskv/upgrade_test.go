@@ -217,6 +217,9 @@ func TestLongUpgrade(t *testing.T) {
 	if !strings.HasPrefix(reply, "-CLUSTERDOWN ") || !strings.Contains(reply, tooOld) {
 		t.Errorf("the old version answers %s", reply)
 	}
+	await(t, "the old version's acceptor hears the leader", func() bool {
+		return !strings.Contains(fmt.Sprint(p.status(0).Unready), "acceptor 1")
+	})
 	unready := fmt.Sprint(ask(p.address(0), "PING"), p.status(0).Unready)
 	if !strings.HasPrefix(unready, "-CLUSTERDOWN ") || !strings.Contains(unready, "[learner 1: ") {
 		t.Errorf("the old version answers PING, or is ready: %s", unready)
