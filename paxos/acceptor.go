@@ -232,6 +232,7 @@ func (a *Acceptor) onAccept(now Time, m *Message, out *Outbox) {
 		a.preempt(m, out)
 		return
 	}
+	a.noteSource(m)
 	if m.Epoch <= a.members.Epoch { // trim only if the sender's membership is known (M3)
 		a.trim(m.Low)
 	}

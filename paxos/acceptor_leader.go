@@ -56,6 +56,7 @@ func (a *Acceptor) onHeartbeat(now Time, m *Message, out *Outbox) {
 		a.preempt(m, out)
 		return
 	}
+	a.noteSource(m)
 	a.trim(m.Low)
 	if a.wal.changing && !a.saveMembers(out) { // M7: the answer says that this is on disk
 		return

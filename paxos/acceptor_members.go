@@ -17,6 +17,7 @@ func (a *Acceptor) onMembers(m *Message, out *Outbox) {
 	if !ok || next.Epoch <= a.members.Epoch {
 		return
 	}
+	a.noteSource(m)
 	was, joinEpoch := a.members, a.joinEpoch
 	a.members = next
 	v := next.Voter(a.cfg.ID)

@@ -44,6 +44,10 @@ type rollbackCheck struct {
 	led    bool // a node that has answered has sent a heartbeat since then
 	told   bool // an event has told of the refusal
 
+	sources     group.Sources // of this run
+	source      Incarnation   // the latest of them
+	manySources bool          // some did not fit
+
 	incarnation Incarnation // this run of the acceptor
 	detected    bool        // it lost its vote in this run
 	startFlag   uint8       // FlagRestarted or FlagNew, until the cluster is seen to run (S1)
@@ -212,6 +216,24 @@ func (a *Acceptor) onWord(now Time, m *Message) {
 func (a *Acceptor) NoteBehind() {
 	a.rollback.behind = true
 	a.rollback.asks = true
+}
+
+// noteSource records that the acceptor, and so its node, takes state from the sender of m.
+func (a *Acceptor) noteSource(m *Message) {
+	if r := &a.rollback; r.source != m.FromIncarnation {
+		r.addSource(m)
+	}
+}
+
+func (r *rollbackCheck) addSource(m *Message) {
+	r.source = m.FromIncarnation
+	isListed := r.sources.Add(group.Source{Node: m.From, Start: m.FromIncarnation})
+	r.manySources = r.manySources || !isListed
+}
+
+// Sources returns the processes from which this run has taken state, and whether those are all.
+func (a *Acceptor) Sources() (list group.Sources, complete bool) {
+	return a.rollback.sources, !a.rollback.manySources
 }
 
 // IsBehind reports whether the acceptor is silent as NoteBehind says.

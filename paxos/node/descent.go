@@ -24,12 +24,19 @@ func (l localLogs) Witness(id paxos.NodeID) *group.Positions {
 func (l localLogs) Prove(id paxos.NodeID, sequence uint64) group.Proof {
 	for _, r := range l.n.roles.durableAcceptors {
 		if r.node == id {
-			end := r.durable.WAL.Newest()
-			last := r.owner.heard.Own.Last(end, sequence)
-			return group.Proof{JoinEpoch: r.Seat(), Last: last, End: end}
+			return r.prove(sequence)
 		}
 	}
 	return group.Proof{}
+}
+
+func (r *acceptorRole) prove(sequence uint64) group.Proof {
+	skips, end := &r.owner.heard.Own, r.durable.WAL.Newest()
+	proof := group.Proof{JoinEpoch: r.Seat(), Last: skips.Last(end, sequence), End: end, Found: end}
+	if sources, complete := r.Sources(); complete {
+		proof.Found, proof.Sources = skips.Found(), sources
+	}
+	return proof
 }
 
 // Asked repeats the health reports, which the peer has dropped so far. If the log lacks the

@@ -66,6 +66,7 @@ type place struct {
 	volume    *volume              // nil: it is mounted
 	isWanted  bool                 // its supervisor restarts a process that ends by itself
 	loggedAt  int64                // when its acceptor last appended a record; see deferRecord
+	votedUpTo uint64               // the log's position behind that record
 
 	epoch  paxos.Epoch        // of the last membership that the model was told for it
 	doomed *guarantee.Process // it is killed when it delivers a change
@@ -343,6 +344,9 @@ func (o *ordinary) onStep(v *place, s *node.Stepped) {
 	if s.Role == cluster.Acceptor {
 		if len(s.Out.Log) > 0 || v.disk.isImpaired() {
 			v.loggedAt = o.w.now
+		}
+		if len(s.Out.Log) > 0 {
+			v.votedUpTo = v.logs[0].log.Appended()
 		}
 		if slices.ContainsFunc(s.Out.Now, isVote) || slices.ContainsFunc(s.Out.After, isVote) {
 			o.noteJoinEpoch(v)

@@ -147,6 +147,7 @@ func (o *ordinary) start(v *place) {
 		return
 	}
 	v.process = o.model.Start(v.index, v.directory)
+	v.votedUpTo = 0
 	v.process.Hidden = v.index >= firstContainer
 	v.astray, v.pausedUntil = v.directory.Apart, 0
 	v.boot()
@@ -208,7 +209,11 @@ func (o *ordinary) changeDisk(st step) bool {
 }
 
 func (o *ordinary) backUp(v *place) {
-	o.backups[v.member] = &backup{v.disk.backup(&v.random), *v.directory, v.line}
+	b := &backup{v.disk.backup(&v.random), *v.directory, v.line}
+	if v.up() && v.logs[0].log.Written() < v.votedUpTo {
+		b.directory.LoseLastVote()
+	}
+	o.backups[v.member] = b
 }
 
 // changeLinks takes a step that concerns the network, and reports whether it has happened.

@@ -43,13 +43,14 @@ func (o *ordinary) stopSecondProcesses(missing string) bool {
 	return true
 }
 
-// isNamed reports whether a status has the address of a process, or its own status sends the
-// operator to the runbook.
+// isNamed reports whether a status has the address of a process, or its own status says that it
+// runs twice, is refused, or has no disk. If no member hears both, only the last is known.
 func (o *ordinary) isNamed(second *place) bool {
 	return slices.ContainsFunc(o.running(), func(v *place) bool {
 		said := strings.Join(v.says(), "\n")
 		isOwn := strings.Contains(said, "WirepaxosDuplicateNode") ||
-			strings.Contains(said, "A node that is refused")
+			strings.Contains(said, "A node that is refused") ||
+			strings.Contains(said, "the disk with "+stateDir+" has not answered")
 		return strings.Contains(said, second.target()) || (v == second && isOwn)
 	})
 }

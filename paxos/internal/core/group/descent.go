@@ -40,6 +40,9 @@ func (s *Skips) Add(end, next uint64) {
 	s.list[0] = skip{after: end, before: next}
 }
 
+// Found returns the last position of the log at the latest start.
+func (s *Skips) Found() uint64 { return s.list[0].after }
+
 // Last returns the last position at or below limit of a log that ends at end. The log contains a
 // position if Last returns that position.
 func (s *Skips) Last(end, limit uint64) uint64 {
@@ -97,10 +100,35 @@ type Proof struct {
 	JoinEpoch wire.Epoch
 	Last      uint64 // its last position at or below the one that was asked for
 	End       uint64 // its last position
+
+	// Found is its last position at its start. Since then it has taken state only from Sources. If
+	// there have been more of those, Found is End.
+	Found   uint64
+	Sources Sources
+}
+
+// Sources has the processes whose proposals, heartbeats or memberships an acceptor has taken.
+type Sources [3]Source
+
+// Source is a process. Its Node is 0 in an unused entry of Sources.
+type Source struct {
+	Node  wire.NodeID
+	Start wire.Incarnation
+}
+
+// Add adds a process, and reports whether the list has it.
+func (s *Sources) Add(one Source) bool {
+	for i := range s {
+		if s[i].Node == 0 || s[i] == one {
+			s[i] = one
+			return true
+		}
+	}
+	return false
 }
 
 // Contains reports whether the log has a position, or needs none: it has no vote, or a later one.
-func (p Proof) Contains(w WALPosition) bool {
+func (p *Proof) Contains(w WALPosition) bool {
 	if p.JoinEpoch == w.JoinEpoch {
 		return p.Last == w.Sequence
 	}
@@ -132,13 +160,15 @@ func (p *Positions) Learn(id wire.NodeID, earlier *Runs) {
 }
 
 // Judge decides on the proof that a process of a node has given for Latest (D2). If its log has
-// diverged, the answers to its rollback check say so from now on (D3).
-func (p *Positions) Judge(id wire.NodeID, start wire.Incarnation, proof Proof) Descent {
+// diverged, the answers to its rollback check say so from now on (D3). knowsSources says that
+// this node has admitted all sources of the proof.
+func (p *Positions) Judge(id wire.NodeID, start wire.Incarnation, proof *Proof,
+	knowsSources bool) Descent {
 	p.diverged[id] = 0
 	switch {
 	case proof.Contains(p.of[id].latest):
 		return Descends
-	case p.runs[id].has(proof.End):
+	case p.runs[id].has(proof.End), knowsSources && p.runs[id].has(proof.Found):
 		return Behind
 	}
 	p.diverged[id] = start

@@ -32,7 +32,7 @@ func judge(witness *Positions, d *directory) Descent {
 	reopened.Decode(b[:witness.Encode(b)])
 	latest, _ := reopened.Latest(1)
 	proof := Proof{JoinEpoch: 1, Last: own.Own.Last(d.end, latest.Sequence), End: d.end}
-	return reopened.Judge(1, 9, proof)
+	return reopened.Judge(1, 9, &proof, false)
 }
 
 func TestDescent(t *testing.T) {

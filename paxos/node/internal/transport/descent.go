@@ -39,21 +39,6 @@ func (d *descent) refuses(start paxos.Incarnation) bool {
 	return d.asked == start && d.admitted != start && d.verdict > group.Descends
 }
 
-// The data of a question and of its answer: WIRE.md, "Descent".
-const (
-	offAskedSequence = 0
-	offAskedEpoch    = 8
-	offAskedNode     = 12
-	questionSize     = 14
-
-	offProofLast  = 0
-	offProofEnd   = 8
-	offProofEpoch = 16
-	proofSize     = 20
-
-	flagDescent = wire.FlagGap
-)
-
 // descends handles a frame of a process that is not admitted. It admits one that needs no proof,
 // and reports whether it has. It asks any other.
 func (t *Transport) descends(h *paxos.FrameHeader) bool {
@@ -122,9 +107,7 @@ func (t *Transport) prove(m *paxos.Message, b *[proofSize]byte) (paxos.Message, 
 	asked := group.WALPosition{JoinEpoch: paxos.Epoch(le.Uint32(m.Data[offAskedEpoch:])),
 		Sequence: le.Uint64(m.Data[offAskedSequence:])}
 	proof := t.config.Logs.Prove(paxos.NodeID(le.Uint16(m.Data[offAskedNode:])), asked.Sequence)
-	le.PutUint64(b[offProofLast:], proof.Last)
-	le.PutUint64(b[offProofEnd:], proof.End)
-	le.PutUint32(b[offProofEpoch:], uint32(proof.JoinEpoch))
+	encodeProof(b[:], &proof)
 	return paxos.Message{Kind: wire.KindPath, Flags: flagDescent | wire.FlagLast, To: m.From,
 		Sequence: m.Sequence, Data: b[:]}, proof.Contains(asked)
 }
@@ -152,8 +135,8 @@ func (t *Transport) judge(id paxos.NodeID, answer *paxos.Message) {
 	}
 	d.verdict = group.Descends
 	if answer.Flags&flagDescent != 0 && len(b) >= proofSize {
-		d.verdict = witness.Judge(id, d.asked, group.Proof{Last: le.Uint64(b[offProofLast:]),
-			End: le.Uint64(b[offProofEnd:]), JoinEpoch: paxos.Epoch(le.Uint32(b[offProofEpoch:]))})
+		proof := decodeProof(b)
+		d.verdict = witness.Judge(id, d.asked, &proof, t.hasAdmitted(&proof.Sources))
 	}
 	if d.verdict == group.Descends {
 		*d = descent{admitted: d.asked}
@@ -161,6 +144,17 @@ func (t *Transport) judge(id paxos.NodeID, answer *paxos.Message) {
 		d.due = t.now + t.leaderTimeout
 	}
 	t.noteVerdict(id, answer.FromIncarnation)
+}
+
+// hasAdmitted reports whether each of some processes is this one, or is admitted.
+func (t *Transport) hasAdmitted(sources *group.Sources) bool {
+	for _, s := range sources {
+		isKnown := s.Start == t.id.incarnation || s.Start == t.descents[s.Node].admitted
+		if s.Node != 0 && !isKnown {
+			return false
+		}
+	}
+	return true
 }
 
 // refusalNs is how long the status shows a refusal after the last frame of its process.

@@ -15,13 +15,19 @@ import (
 type fakeLogs struct {
 	heard  group.Positions
 	end    uint64
-	lacked int // questions of admitted peers for a position that the log lacks
+	source group.Source // from which it has taken state; none: too many
+	lacked int          // questions of admitted peers for a position that the log lacks
 }
 
 func (l *fakeLogs) Witness(paxos.NodeID) *group.Positions { return &l.heard }
 
 func (l *fakeLogs) Prove(_ paxos.NodeID, sequence uint64) group.Proof {
-	return group.Proof{JoinEpoch: 1, Last: l.heard.Own.Last(l.end, sequence), End: l.end}
+	last := l.heard.Own.Last(l.end, sequence)
+	p := group.Proof{JoinEpoch: 1, Last: last, End: l.end, Found: l.end}
+	if l.source.Node != 0 {
+		p.Found, p.Sources[0] = l.heard.Own.Found(), l.source
+	}
+	return p
 }
 
 func (l *fakeLogs) Asked(_ paxos.NodeID, contains bool) {
@@ -85,6 +91,21 @@ func TestCopyIsRefused(t *testing.T) {
 		}
 		copied.SetJoinEpoch(0, 0)
 		w.awaitContact(copied, h[3]) // without a vote it needs no proof
+	}
+}
+
+// A backup that has followed a leader before its witness answered may rejoin, if the witness has
+// admitted that leader. A copy of the same node does not do.
+func TestBackupThatHasFollowedALeader(t *testing.T) {
+	for other, want := range []health.State{health.OlderLog, health.OtherLog} {
+		w, h := witnessedCluster(t)
+		restored := w.restart(h[1], 1, backupEnd, laterRun+1)
+		leader := h[2].id.incarnation + paxos.Incarnation(other)
+		logsOf(restored).source = group.Source{Node: 2, Start: leader}
+		w.Await("the refusal", func() bool { return w.link(h[3], 1).Refused })
+		if state := h[3].Contact(1, 0).Obstacle; state != want {
+			t.Errorf("it has %q, not %q", state, want)
+		}
 	}
 }
 

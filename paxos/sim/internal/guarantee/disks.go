@@ -45,6 +45,9 @@ func (m *Model) refuses(q, p *Process) bool {
 	return lacksVotes && m.IsValid(q.Directory) && q.remembers(p)
 }
 
+// LoseLastVote records that a backup was taken before the last vote was on disk.
+func (d *Directory) LoseLastVote() { d.vote = max(0, d.vote-1) }
+
 // LoseEnd records that a directory has zeros in place of its last writes, and that its last vote
 // was older than RecordNs. It is no longer valid, and has to notice that by itself.
 func (d *Directory) LoseEnd() { d.vote, d.lostEnd = 0, true }
