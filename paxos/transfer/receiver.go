@@ -227,6 +227,8 @@ func (t *receiver) onPart(x *Transfer, l *paxos.Learner, m *paxos.Message) {
 		t.sender = from
 		t.fromLog = fromLog
 		t.offered = true
+		t.heard = now
+		t.unanswered = 0
 		if onlyTail {
 			t.tail(0)
 			t.askAt = now
