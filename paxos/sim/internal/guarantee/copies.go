@@ -104,7 +104,7 @@ func (m *Model) countRivals(member int) (n int64) {
 // with the valid directory, while the first can write and the disk of the second does not hang.
 func (m *Model) isBesideOriginal(p *Process) bool {
 	o := m.original(p.Member)
-	if o == nil || o == p || o.Hangs || p.isApart() || m.hasOldMajority(p) {
+	if o == nil || o == p || o.Hangs || p.isApart() {
 		return false
 	}
 	if p.Impaired && !p.needsPerson() {
@@ -115,18 +115,6 @@ func (m *Model) isBesideOriginal(p *Process) bool {
 		_, isAwaited := q.awaited[o]
 		return isWitness && areTogether(q, o) && !isAwaited && m.sendsTo(p, q)
 	})
-}
-
-// hasOldMajority reports whether a process that has been replaced may be heard by a majority of the
-// voters that it knows: processes whose disks have moved away, or that were replaced too.
-func (m *Model) hasOldMajority(p *Process) bool {
-	members := map[int]bool{p.Member: true}
-	for _, q := range m.processes {
-		if q.hadVote && !q.isNoticed() && !m.IsValid(q.Directory) && areTogether(p, q) {
-			members[q.Member] = true
-		}
-	}
-	return p.hasVoted && len(members) >= quorum(p.voters)
 }
 
 // lists reports whether a process knows of a member. It sends nothing to one that joined later.
