@@ -177,15 +177,15 @@ func announceAndFail(request *paxos.Message, id uint64) paxos.Message {
 	return m
 }
 
-// Learners that are down may cost more time than a sender is allowed to be silent. The one that then
-// announces its log has not been silent.
+// Learners that are down may cost more time than a sender is allowed to be silent. The one that
+// then announces its log has not been silent.
 func TestAnnouncedLogCountsAsAnAnswer(t *testing.T) {
-	const sender, token, lease = 4, 7, 100
+	const sender, token = 4, 7
 	others := []paxos.NodeID{1, 2, 3, sender}
 	members := paxos.Members{Acceptors: others, Proposers: others}
 	l := paxos.NewLearner(paxos.LearnerConfig{ID: 5, Members: members, Window: 16,
-		ValueBytes: 1 << 14, MTU: 536, Sessions: 4, Lease: lease, Retry: 1}, 0)
-	x := New(Config{Learner: 5, Others: others, MTU: 536, Retry: 1, Lease: lease})
+		ValueBytes: 1 << 14, MTU: 536, Sessions: 4, Lease: 100, Retry: 1}, 0)
+	x := New(Config{Learner: 5, Others: others, MTU: 536, Retry: 1, Lease: 100})
 	out := paxos.NewOutbox()
 	x.receiver.begin(0, l)
 	offer := paxos.Message{Kind: wire.KindStatePart, From: sender, Instance: 1, Flags: wire.FlagLog}
