@@ -13,6 +13,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/header"
+	"wirepaxos/internal/wait"
 )
 
 // Modes that Config may ask for. Port.Info says which one the port got.
@@ -177,6 +178,14 @@ type Config struct {
 	BusyPoll  BusyPoll
 	BusyRetry time.Duration // 10 s if 0; negative: try once
 	LinkWait  time.Duration // 10 s if 0; negative: do not wait
+
+	// Cancel ends the retries of Open once it is closed. It may be nil.
+	Cancel <-chan struct{} `json:"-"`
+}
+
+// mayRetry reports whether a resource that has been busy since start is tried once more.
+func (c *Config) mayRetry(start time.Time) bool {
+	return time.Since(start)+busyPause <= c.BusyRetry && !wait.Poll(c.Cancel)
 }
 
 // withDefaults fills in defaults for zero fields and runs the checks that do not depend on the

@@ -97,6 +97,13 @@ func TestQueueTaken(t *testing.T) {
 	}
 	t.Log(err)
 	expectNothingLeft(t, before)
+	canceled, ended := ca, make(chan struct{})
+	close(ended)
+	canceled.BusyRetry = 24 * time.Hour
+	canceled.Cancel = ended
+	if _, err = Open(canceled); kind(t, err) != ErrQueueTaken {
+		t.Fatal(err)
+	}
 	b := openPort(t, cb)
 	expectEcho(t, b) // the holder was not disturbed
 

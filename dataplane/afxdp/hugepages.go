@@ -47,7 +47,7 @@ func awaitHugepages(c *Config, take func(size int) ([]byte, error)) ([]byte, err
 	size := c.Cells * c.CellSize
 	for start := time.Now(); ; time.Sleep(busyPause) {
 		memory, err := take(size)
-		if err == nil || c.Hugepages != HugepagesOn || time.Since(start)+busyPause > c.BusyRetry {
+		if err == nil || c.Hugepages != HugepagesOn || !c.mayRetry(start) {
 			return memory, err
 		}
 		if total, _, _ := reservedHugepages(hugepagesDir); total < hugepagesOf(size) {

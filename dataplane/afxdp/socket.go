@@ -144,7 +144,7 @@ func bindQueue(n *nic, c *Config, bind func() (*bound, error)) (*socket, *Error)
 		}
 		isTaken := errors.Is(err, unix.EBUSY)
 		wait := isTaken || (errors.Is(err, unix.ENOBUFS) && mayLock(c))
-		if !wait || time.Since(start)+busyPause > c.BusyRetry {
+		if !wait || !c.mayRetry(start) {
 			return nil, explainBind(err, n, c)
 		}
 		if isTaken && !told && time.Since(start) >= busyGrace {

@@ -77,6 +77,7 @@ const (
 // attend waits for the link of a port that was just opened and starts its watcher. If it fails it
 // closes the port.
 func (p *Port) attend(config Config) *Error {
+	config.Cancel = nil // it concerns only Open
 	c, err := config.withDefaults()
 	if err == nil {
 		p.watch = &watch{port: p, config: c, memory: p.umem, index: p.nic.index, netns: -1,

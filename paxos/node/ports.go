@@ -75,7 +75,7 @@ func OpenPort(s Spec, far []cluster.Endpoint) (dataplane.Port, []dataplane.Peer,
 // wiring returns the configuration of the Spec's ports.
 func (s *Spec) wiring(local cluster.Endpoint, hints bool) wiring.Config {
 	return wiring.Config{File: s.File, Local: local, Links: s.Links, Cores: coresOf(s, local),
-		Sleeps: idleOf(s, local).Sleeps(), Hints: hints, Warn: s.warn}
+		Sleeps: idleOf(s, local).Sleeps(), Hints: hints, Cancel: s.Cancel, Warn: s.warn}
 }
 
 // idleOf returns the idle strategy of the loop.

@@ -322,7 +322,7 @@ func TestClientIsSmall(t *testing.T) {
 	const clients = 64
 	before := heap()
 	for range clients {
-		c, err := newClient(cfg)
+		c, err := newClient(t.Context(), cfg)
 		must(t, err)
 		defer c.Close()
 		c.mu.Lock()

@@ -94,6 +94,7 @@ func (r *Replica) openUntil(ctx context.Context, c *Config, s node.Spec) error {
 		r.applier.halting.Store(true)
 		close(r.applier.canceled)
 	})
+	s.Cancel = ctx.Done()
 	err := r.openHost(c, s)
 	if stop() {
 		return err

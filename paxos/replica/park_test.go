@@ -39,7 +39,7 @@ func listenSilently(t *testing.T) string {
 
 // A client waits for the answer to its probe of a replica that is down. That takes no thread.
 func TestIdleClientHoldsNoThread(t *testing.T) {
-	c, err := newClient(ClientConfig{Peers: listenSilently(t), KeyFile: newKeyFile(t)})
+	c, err := newClient(t.Context(), ClientConfig{Peers: listenSilently(t), KeyFile: newKeyFile(t)})
 	must(t, err)
 	defer c.Close()
 	go func() {
@@ -118,7 +118,7 @@ func TestManyDriversShareThreadsAndOneDescriptor(t *testing.T) {
 func TestClosedClientLeavesNoEpollSet(t *testing.T) {
 	cfg := ClientConfig{Peers: listenSilently(t), KeyFile: newKeyFile(t)}
 	before := countEpollSets(t)
-	c, err := newClient(cfg)
+	c, err := newClient(t.Context(), cfg)
 	must(t, err)
 	c.mu.Lock()
 	c.drive(func() bool { return true }) // as Dial does

@@ -12,17 +12,6 @@ import (
 // would cost the driver a lock and a system call.
 const postPause = 10 * time.Millisecond
 
-// beginPolling makes the caller the only driver, until endPolling.
-func (c *Client) beginPolling() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for c.driven {
-		c.released.Wait()
-	}
-	c.driven = true
-	c.polled = true
-}
-
 // poll is receive for the driver of a polled client.
 func (c *Client) poll(now int64) int {
 	if fn := c.posted.Load(); fn != nil {
@@ -30,14 +19,6 @@ func (c *Client) poll(now int64) int {
 		c.posted.Store(nil)
 	}
 	return c.receive(now)
-}
-
-// endPolling prepares for Close.
-func (c *Client) endPolling() {
-	c.stop() // ends a wait in do
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.driven = false
 }
 
 // do runs fn with access to the caller, the members and the port. It does nothing once the client

@@ -285,6 +285,25 @@ func orderedCallsOf(caller uint64, letters string) []byte {
 	return b
 }
 
+// A silent replica keeps the caller busy, so a goroutine that drove for the stream would not stop.
+func TestStreamIsDialedWhileAReplicaIsDown(t *testing.T) {
+	all, cfg, err := LocalWithClients(3, func(c *Config) { c.Machine = &journal{} })
+	must(t, err)
+	for _, r := range all[1:] {
+		defer r.Close()
+	}
+	must(t, dialStream(t, cfg).Close())
+	must(t, all[0].Close())
+	for range 200 {
+		s, err := DialStream(within(t, time.Minute), cfg, nil)
+		must(t, err)
+		if s.client.driven {
+			t.Fatal("a goroutine drives the stream's client")
+		}
+		must(t, s.Close())
+	}
+}
+
 func TestStreamsNeedTheirLevel(t *testing.T) {
 	m := &journal{}
 	c := newCallee(m)

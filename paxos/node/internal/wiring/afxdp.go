@@ -34,7 +34,8 @@ func (w *Wiring) openAFXDP(far []cluster.Endpoint) (dataplane.Port, error) {
 		UDPPort: local.Port, LocalIP: local.IP, Cores: w.config.Cores,
 		CellSize: f.Chunk, MTU: f.MTU, Hugepages: string(f.Hugepages), TailBytes: umemTailBytes,
 		Sleeps: w.config.Sleeps, Holder: w.holder, BeforeAttach: w.prepareXDP,
-		Tell: func(line string) { w.config.Warn("%s", line) },
+		Cancel: w.config.Cancel,
+		Tell:   func(line string) { w.config.Warn("%s", line) },
 	}
 	if !w.config.Brief {
 		c.BusyPoll.Prefer = f.BusyPoll == cluster.BusyPollPrefer

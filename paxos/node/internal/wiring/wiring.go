@@ -32,7 +32,9 @@ type Config struct {
 	// Hints says that the addresses of the file are only hints, as those of a roster are. One that
 	// cannot be used is then a silent peer, and no error.
 	Hints bool
-	Warn  func(format string, args ...any)
+	// Cancel ends the wait for a queue that is taken. It may be nil.
+	Cancel <-chan struct{}
+	Warn   func(format string, args ...any)
 }
 
 // Wiring holds the open ports of a process, and its ways to other endpoints. The fields are as in
