@@ -122,7 +122,8 @@ func TestClient(t *testing.T) {
 		}
 	}
 	long := []byte(strings.Repeat("0123456789abcdefg", 20_000))
-	for _, n := range []int{0, 1, c.largest, c.largest + 1, call.Burst, call.Burst + 1, len(long)} {
+	largest := int(c.largest.Load())
+	for _, n := range []int{0, 1, largest, largest + 1, call.Burst, call.Burst + 1, len(long)} {
 		if result, err := c.Submit(ctx, long[:n]); err != nil || !bytes.Equal(result, long[:n]) {
 			t.Errorf("%d bytes came back as %d: %v", n, len(result), err)
 		}

@@ -16,7 +16,7 @@ type QueryMachine interface {
 	// Query returns the result of a read-only request. It runs on one replica, between two calls of
 	// Apply, and possibly more than once. It must not change the state, and must accept any bytes.
 	// query is valid until it returns, and the replica copies the result. The IsShort of a
-	// ShortMachine gets queries too, if they fit a packet.
+	// ShortMachine gets queries too, if they arrive in one frame.
 	//
 	// If Query panics, the replica logs that and goes on, and the client gets an error. So release
 	// locks with defer.
@@ -57,7 +57,12 @@ func (c *callee) putQueries(value []byte) bool {
 	if !a.feeder.takes(ringBytes / 2 / growth) {
 		return false
 	}
-	a.feeder.putCalls(recordQueryHead, recordQuery, value, fromRemote)
+	a.feeder.put(record{kind: recordQueryHead, value: value[:call.HeadSize]})
+	for rest := value[call.HeadSize:]; len(rest) > 0; {
+		var r call.Record
+		r, rest = call.Cut(rest)
+		a.feeder.put(record{kind: recordQuery, value: r})
+	}
 	a.feeder.announce(true)
 	c.expected = a.share.shared
 	return true

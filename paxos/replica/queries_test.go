@@ -65,7 +65,8 @@ func TestQuery(t *testing.T) {
 		}
 	}
 	long := bytes.Repeat([]byte("0123456789abcdefg"), MaxQuery/16)
-	for _, n := range []int{c.largest, c.largest + 1, MaxQuery} {
+	largest := int(c.largest.Load())
+	for _, n := range []int{largest, largest + 1, MaxQuery} {
 		result, err := c.Query(ctx, long[:n])
 		if err != nil || string(result) != fmt.Sprint(crc32.ChecksumIEEE(long[:n])) {
 			t.Errorf("a query of %d bytes has the result %q, %v", n, result, err)

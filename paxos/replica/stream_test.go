@@ -141,7 +141,8 @@ func TestStreamOfAllLengths(t *testing.T) {
 	s.port.dropsSent = func() bool { return random.IntN(100) == 0 }
 	s.port.dropsReceived = s.port.dropsSent
 	var commands []string
-	for i, n := range []int{0, 1, s.client.largest, s.client.largest + 1, 5, 2 << 20, 3000, 7} {
+	largest := int(s.client.largest.Load())
+	for i, n := range []int{0, 1, largest, largest + 1, 5, 2 << 20, 3000, 7} {
 		commands = append(commands, strings.Repeat(fmt.Sprint(i), n))
 	}
 	s.offer(commands...)
@@ -165,7 +166,7 @@ func TestStreamRefuses(t *testing.T) {
 	s.offer(make([]string, StreamWindow)...)
 	isFull("with a full window")
 	s.expect(make([]string, StreamWindow)...)
-	s.offer(strings.Repeat("x", streamPartsBytes))
+	s.offer(strings.Repeat("x", streamBytes))
 	isFull("behind a long command")
 	must(t, s.Close())
 	_, err = s.Offer(0, nil)

@@ -21,12 +21,13 @@ type cursor struct {
 	place atomic.Uint64 // the storage.Place of the record that is being applied, or of the next
 }
 
-// pass moves the cursor past a record.
+// passCall moves the cursor past a call of a value.
+func (c *cursor) passCall() { c.place.Add(1) }
+
+// pass moves the cursor past a record without calls.
 func (c *cursor) pass(kind recordKind) {
 	switch kind {
-	case recordTask, recordMetadata, recordCallHead, recordQueryHead, recordQuery:
-	case recordCall:
-		c.place.Add(1)
+	case recordTask, recordMetadata, recordQueryHead, recordQuery:
 	default:
 		c.place.Add(uint64(storage.PlaceOf(1)))
 	}
@@ -36,7 +37,7 @@ func (c *cursor) pass(kind recordKind) {
 func (f *feeder) expect(kind recordKind, place storage.Place) (jumps bool) {
 	jumps = place != f.expected
 	f.expected = place + storage.PlaceOf(1)
-	if kind == recordCallHead {
+	if kind == recordCalls {
 		f.expected = place + 1 // no value begins there
 	}
 	return jumps

@@ -78,7 +78,7 @@ func TestPlaceOfCalls(t *testing.T) {
 	c, _ := started(t, m, m, 0)
 	calls := make([]byte, call.HeadSize)
 	calls = append(calls, 2, 0, 0, 0, kindCommand, 'x', 2, 0, 1, 0, kindCommand, 'y')
-	c.applier.feeder.deliver(recordCallHead, notOurs, fromPeer,
+	c.applier.feeder.deliver(recordCalls, notOurs, fromPeer,
 		&paxos.Delivery{Position: 5, Data: calls})
 	c.applier.drain()
 	within := storage.Place(c.applier.cursor.place.Load())

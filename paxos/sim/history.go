@@ -86,6 +86,9 @@ func newHistoryPlan(seed uint64, profile *Profile) *plan {
 		p.set("sessions", "256")
 		p.set("window", "64")
 	}
+	if long := newRandom(seed, "long calls"); profile.callers && long.percent(60) {
+		p.set("max_value", pick(&long, "3000", "16000"))
+	}
 	var err error
 	p.file, err = cluster.FromPeers("10.0.0.1", p.settings...)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/longframe"
 	"wirepaxos/paxos/internal/shell/call"
 )
 
@@ -25,7 +26,9 @@ import (
 
 const (
 	callerMachines = 3
-	callerValue    = 256 // the longest value of a replica that serves callers
+	requestHeader  = 13 // with the first byte of a call
+
+	longCallPackets = "packets of callers' long frames"
 )
 
 // caller is a remote client on a machine of its own. It has the addresses of all servers.
@@ -130,6 +133,9 @@ func (c *caller) dial() {
 }
 
 func (c *caller) send(peer int, frame []byte) {
+	if longframe.IsOfCall(frame) {
+		c.w.features[longCallPackets]++
+	}
 	var one [1]dataplane.Frame
 	if c.socket.Alloc(one[:]) == 1 {
 		one[0].Peer, one[0].Data = dataplane.Peer(peer), append(one[0].Data, frame...)
@@ -187,6 +193,10 @@ func (c *caller) request(kind call.Kind) []byte {
 	}
 	if kind != call.Command && r.percent(4) {
 		words = r.below(500)
+	}
+	if largest := c.caller.LargestCommand(); kind == call.Command && largest > call.MaxValue &&
+		r.percent(5) {
+		words = r.below(int64(largest-requestHeader) / 8)
 	}
 	if kind != call.Command && !c.h.calm && r.below(150) == 0 {
 		c.h.note("slow queries")

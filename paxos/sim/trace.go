@@ -93,6 +93,9 @@ func (t *trace) messages(data []byte) (text string) {
 	if bootstrap.Is(data) {
 		return " founding frame"
 	}
+	if longframe.IsOfCall(data) {
+		return " packet of a long call frame"
+	}
 	if call.Is(data) {
 		return fmt.Sprintf(" call frame of type %d", data[4])
 	}

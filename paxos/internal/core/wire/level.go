@@ -13,7 +13,7 @@ type Level struct {
 // LibraryLevel is the highest feature level of this library. A change in how learners apply an
 // entry, or a format on disk that the last release cannot read, takes the next number. It has
 // effect only once Learner.Level has reached it.
-const LibraryLevel = 9
+const LibraryLevel = 10
 
 // LevelRoster is the library level from which the log may hold a Roster.
 const LevelRoster = 2
@@ -54,6 +54,9 @@ const LevelXXH3 = 9
 
 // LevelEvents is the library level from which all replicas count the events of a state machine.
 const LevelEvents = 9
+
+// LevelLongCalls is the library level from which a value with calls may exceed a packet.
+const LevelLongCalls = 10
 
 // AnyLevel, as a component of a Level, means that every feature level is supported. It is for a
 // learner that has no application or only forwards values.

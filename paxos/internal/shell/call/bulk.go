@@ -10,13 +10,18 @@ import (
 // call gives the state machine work, so a replica declines no other, and the others are exempt from
 // the quota of an overload.
 
-// bulkBatch is the number of calls in a batch.
+// A batch has as many bytes as bulkBatch calls that fill a packet each.
 const bulkBatch = 32
+
+// batchOf returns the number of a command's calls in one batch.
+func batchOf(calls []Call) int {
+	return max(1, min(bulkBatch, bulkBatch*MaxValue/max(1, len(calls[0].Data))))
+}
 
 // bulk has the calls of large commands that are not in the lane's queue yet.
 //
 // Replicas have limited memory for unfinished commands. So those of one size class go one after the
-// other, and only the classes take turns. Each class has eight times the calls of the one before.
+// other, and only the classes take turns. Each class has eight times the bytes of the one before.
 type bulk struct {
 	classes  [5][][]Call
 	commands int // in all classes
@@ -26,7 +31,7 @@ type bulk struct {
 
 // StartAll queues the calls of one command. They must be given up together.
 func (c *Caller) StartAll(calls []Call) {
-	if len(calls) <= bulkBatch {
+	if len(calls) <= batchOf(calls) {
 		for i := range calls {
 			c.Start(&calls[i])
 		}
@@ -39,7 +44,7 @@ func (c *Caller) StartAll(calls []Call) {
 		calls[i].exempt = i < len(calls)-1
 	}
 	b := &c.bulk
-	class := min(bits.Len(uint(len(calls)/bulkBatch))/3, len(b.classes)-1)
+	class := min(bits.Len(uint(len(calls)/batchOf(calls)))/3, len(b.classes)-1)
 	b.classes[class] = append(b.classes[class], calls)
 	b.commands++
 }
@@ -84,9 +89,9 @@ func (b *bulk) nextBatch(l *lane) []Call {
 			continue
 		}
 		calls := queue[0]
-		if len(calls) > bulkBatch {
-			queue[0] = calls[bulkBatch:]
-			return calls[:bulkBatch]
+		if n := batchOf(calls); len(calls) > n {
+			queue[0] = calls[n:]
+			return calls[:n]
 		}
 		queue[0] = nil
 		b.classes[b.turn] = queue[1:]

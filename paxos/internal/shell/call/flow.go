@@ -123,7 +123,7 @@ func (f *flow) step() {
 	}
 	state := f.link.State()
 	for c.now >= f.link.SendDeadline() {
-		for n := min(1+state.Window/(16*FrameSize), 8); n > 0 && state.Queued > 0; n-- {
+		for n := min(1+state.Window/(flowShare*FrameSize), 8); n > 0 && state.Queued > 0; n-- {
 			r := f.nextRequest()
 			f.expect(r)
 			f.link.Pace(c.now, r.frameBytes())
@@ -213,6 +213,7 @@ func (t *transfer) arrive(index int) bool {
 		f.link.Queue(-t.frameBytes())
 	}
 	p.flying, p.arrived = false, true
+	f.c.lengths.noteArrival(t.size)
 	t.missing--
 	return true
 }

@@ -49,7 +49,7 @@ func (l *line) carry(r *rig, sent []packet) []packet {
 
 // behind returns a rig whose caller has connected over a line.
 func behind(t *testing.T, l *line) (*rig, *Caller) {
-	r := newRig(t, 0)
+	r := newRigFor(t, 0, MaxLongValue)
 	r.line = l
 	c := r.addCaller(t, r.keys)
 	r.run(probeNs / stepNs)

@@ -178,6 +178,7 @@ func (f *Follower) step() {
 	case f.lostAt != 0 && now >= f.lostAt:
 		f.window = max(f.window/2, minFollowWindow)
 		f.threshold = f.window
+		f.c.lengths.noteLoss(now)
 		f.goBack()
 	}
 	if f.peer < 0 && !f.choose() {
@@ -285,11 +286,23 @@ func (f *Follower) ask(credit int) {
 	}
 }
 
+// readBundle passes on the bodies of Events frames that share one frame, each after its length.
+func (c *Caller) readBundle(bodies []byte, peer int) {
+	for len(bodies) >= bundleHeader {
+		end := bundleHeader + int(le.Uint16(bodies))
+		if end > len(bodies) {
+			return
+		}
+		c.readEvents(bodies[bundleHeader:end], peer)
+		bodies = bodies[end:]
+	}
+}
+
 // readEvents passes the body of an Events frame to its follower.
 func (c *Caller) readEvents(body []byte, peer int) {
 	h, pieces, ok := parseFollow(body)
 	for _, f := range c.followers {
-		if ok && f.id == h.follower && f.peer == peer {
+		if ok && len(body) <= MaxValue && f.id == h.follower && f.peer == peer {
 			f.receive(&h, pieces)
 		}
 	}
@@ -363,6 +376,7 @@ func (f *Follower) keep(h *followHead, pieces []byte) {
 		}
 		f.at, f.lostAt = end, 0
 		f.filled++
+		f.c.lengths.noteArrival(frame.length)
 		f.grow()
 	}
 }

@@ -47,6 +47,7 @@ type followHead struct {
 
 const (
 	followHeadSize = 35
+	bundleHeader   = 2 // the length of a body in a frame of typeBundle
 
 	// A piece is an event or a part of one, after its length u16. That has the bit continued unless
 	// the piece ends the event.

@@ -3,7 +3,26 @@ package call
 // A lane hands a call to a flow while its long query or its long result is on the way. Meanwhile
 // the call is not in the lane's window, and has no timeout there.
 
-// upload begins to send a long query to its peer.
+// needsUpload reports whether a call is too long for one frame to its peer. The owner has cut its
+// commands to fit, so one of them is uploaded only if the path has since become much worse: a
+// frame that needs all of many packets might never arrive.
+func (l *lane) needsUpload(call *Call) bool {
+	switch {
+	case len(call.Data) <= l.c.Largest():
+		return false
+	case l.kind == Command:
+		return len(call.Data) > l.c.largest(call.peer, lastShare)
+	}
+	return len(call.Data) > l.c.largest(call.peer, wholeShare)
+}
+
+// holdsUp reports whether later calls wait for the upload of this one, which may be nil. The Table
+// would skip them.
+func (l *lane) holdsUp(call *Call) bool {
+	return l.isOrdered() && call != nil && call.transfer != nil && call.transfer.flow.upload
+}
+
+// upload begins to send a long call to its peer.
 func (l *lane) upload(call *Call, sequence uint64) {
 	l.c.beginTransfer(call, sequence, true,
 		part{length: len(call.Data), size: l.c.Largest() - putHeader})
@@ -89,8 +108,8 @@ func (l *lane) again(call *Call, sequence uint64) {
 	}
 }
 
-// updateCredit tells the replica that answers commands of a new credit, if it matters. The commands
-// themselves go to another one.
+// updateCredit tells the replica that answers commands of a new credit or length of frames, if it
+// matters. The commands themselves go to another one.
 func (l *lane) updateCredit() {
 	c := l.c
 	p := &c.peers[c.replyPeer]
@@ -100,7 +119,9 @@ func (l *lane) updateCredit() {
 	}
 	hasHalved := 2*credit < p.credit
 	canUseMore := credit > p.credit && l.result >= minStored
-	if hasHalved || canUseMore {
+	packets := c.packetsFrom(c.replyPeer)
+	hasNewLength := 2*packets <= p.packets || packets >= 2*p.packets
+	if hasHalved || canUseMore || (hasNewLength && packets != p.packets) {
 		c.send(c.replyPeer, typeParts, 0, l.head().append(c.out[:headerSize]))
 	}
 }

@@ -22,6 +22,7 @@ type rig struct {
 	callers  []*Caller
 	leader   int
 	level    uint8
+	limit    uint16 // of the replicas' values
 	roster   string
 	log      paxos.Instance
 	applied  []string // by the first replica
@@ -72,8 +73,12 @@ func addressOf(caller int) dataplane.Addr {
 	return dataplane.Addr{IP: netip.AddrPortFrom(netip.IPv6Loopback(), uint16(1+caller))}
 }
 
-func newRig(t testing.TB, callers int) *rig {
-	r := &rig{now: 1, keys: seal.Keys{seal.NewKey()}, random: rand.New(rand.NewPCG(1, 2))}
+// newRig returns replicas whose frames have one packet, as below wire.LevelLongCalls.
+func newRig(t testing.TB, callers int) *rig { return newRigFor(t, callers, MaxValue) }
+
+func newRigFor(t testing.TB, callers int, limit uint16) *rig {
+	r := &rig{now: 1, limit: limit, keys: seal.Keys{seal.NewKey()},
+		random: rand.New(rand.NewPCG(1, 2))}
 	for i := range 3 {
 		r.replicas = append(r.replicas, &fakeReplica{rig: r, index: i})
 		r.restart(i)
@@ -95,7 +100,7 @@ func forCallers(t testing.TB, k seal.Key) seal.Keys {
 
 func (r *rig) restart(i int) {
 	f := r.replicas[i]
-	f.Server = NewServer(f, &Store{}, 7, 1, r.keys, 1500)
+	f.Server = NewServer(f, &Store{Crowded: func() bool { return false }}, 7, 1, r.keys, 1500)
 	f.runner = &Runner{Store: f.store, Query: f.execute, Answer: f.pass}
 }
 
@@ -126,7 +131,7 @@ func (r *rig) addCaller(t testing.TB, keys seal.Keys) *Caller {
 
 func (f *fakeReplica) State() State {
 	s := State{Node: paxos.NodeID(f.index + 1), Flags: Serves | Early | Queries | Lists | Parts,
-		Limit: MaxValue, Delivered: f.rig.log - f.lags, Level: f.rig.level}
+		Limit: f.rig.limit, Delivered: f.rig.log - f.lags, Level: f.rig.level}
 	if f.index == f.rig.leader {
 		s.Flags |= Leads
 	}
@@ -176,7 +181,8 @@ func (r *rig) choose(value []byte) {
 				return Result, resultOf(data, f.count-1)
 			})
 			if a.Status != 0 && !f.down && int(HeadOf(value).Answerer) == f.index+1 {
-				f.pass(f.store.Offer(a))
+				f.store.Offer(&a)
+				f.pass(a)
 			}
 		}
 		f.Flush()

@@ -95,7 +95,7 @@ func (q *Runner) answerTo(r Record) Answer {
 		switch {
 		case len(result) > maxResult:
 			return Lost, nil
-		case len(result) > maxShort:
+		case q.Store.keeps(result):
 			q.Store.put(caller, sequence, result, &q.Store.queryBytes)
 			return stored, nil
 		}

@@ -15,7 +15,8 @@ const (
 	// maxFeeds bounds the followers of one replica.
 	maxFeeds = 4096
 	// eventFrames bounds the frames of events in one cycle, so that followers delay no vote. With
-	// more followers each has to wait for its turn, and gets fuller frames.
+	// more followers each has to wait for its turn, and gets fuller frames. Each body of a bundle
+	// counts, but a bundle that has begun is filled.
 	eventFrames = 4
 )
 
@@ -205,8 +206,7 @@ func (s *Server) SendEvents() (frames int) {
 		if c := s.byCaller[f.caller]; c == nil || c.aead == nil {
 			fs.remove(f)
 		} else if s.mayFeed(c, f, flags) {
-			s.sendEvents(c, f, next)
-			frames++
+			frames += s.sendEvents(c, f, next)
 			passed = -1
 		}
 	}
@@ -219,14 +219,34 @@ func (s *Server) SendEvents() (frames int) {
 	return frames
 }
 
-// sendEvents sends one frame with events below next. It splits only an event that exceeds a frame.
-func (s *Server) sendEvents(c *served, f *feed, next uint64) {
+// sendEvents sends one frame with events below next, and returns the number of its bodies.
+// Followers count credit and loss in bodies that fit a packet, so a long frame is a bundle of them.
+func (s *Server) sendEvents(c *served, f *feed, next uint64) (bodies int) {
 	s.begin(c)
+	if c.packets < 2 {
+		s.appendEvents(f, next)
+		s.flush(typeEvents)
+		return 1
+	}
+	for goesOn := true; goesOn && f.hasCredit() && f.index < next; bodies++ {
+		at, from := len(s.out), f.cursor
+		s.out = s.out[:at+bundleHeader]
+		s.appendEvents(f, next)
+		le.PutUint16(s.out[at:], uint16(len(s.out)-at-bundleHeader))
+		goesOn = f.cursor != from && s.free() >= bundleHeader+s.maxBody()
+	}
+	s.flush(typeBundle)
+	return bodies
+}
+
+// appendEvents appends one body to the open frame. It splits only an event that exceeds a body.
+func (s *Server) appendEvents(f *feed, next uint64) {
+	end := len(s.out) + s.maxBody()
 	f.supply = supplyEvents
 	s.out = f.append(s.out)
 	empty := len(s.out)
 	for f.index < next {
-		free := cap(s.out) - tagSize - pieceHeader - len(s.out)
+		free := end - pieceHeader - len(s.out)
 		if free < 0 {
 			break
 		}
@@ -245,5 +265,4 @@ func (s *Server) sendEvents(c *served, f *feed, next uint64) {
 		s.out = append(le.AppendUint16(s.out, word), part...)
 	}
 	f.number++
-	s.flush(typeEvents)
 }

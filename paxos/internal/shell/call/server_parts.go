@@ -114,7 +114,7 @@ func (s *Server) announce(c *served, a Answer) {
 	}
 }
 
-func (s *Server) partSize() int { return cap(s.out) - overhead - answerHeader - partHeader }
+func (s *Server) partSize() int { return s.maxBody() - answerHeader - partHeader }
 
 func (s *Server) sendPart(c *served, it *item, index, unasked int, data []byte) {
 	p := part{length: len(it.data), size: s.partSize(), unasked: unasked, run: it.run, data: data}
@@ -157,7 +157,30 @@ func (s *Server) get(c *served, sequence uint64, index int) {
 	s.sendPart(c, it, index, 0, partAt(it.data, index, s.partSize()))
 }
 
-// put takes a part of a query, and reports whether it is valid.
+// uploadedCall returns the value that a valid one in a frame of typeUploaded stands for, or nil.
+func (s *Server) uploadedCall(c *served, value []byte) []byte {
+	if len(value) == HeadSize {
+		return nil
+	}
+	head := HeadOf(value)
+	r, _ := Cut(value[HeadSize:])
+	sequence := r.sequence(&head)
+	it := c.holdingOf(sequence).find(sequence, true)
+	if kindOf(sequence) != Command || it == nil || it.missing > 0 ||
+		len(it.data) > MaxLongValue-HeadSize-recordHeader {
+		s.reply(c, Answer{Sequence: sequence, Status: gone})
+		s.Flush()
+		return nil
+	}
+	le.PutUint16(r, uint16(len(it.data)))
+	value = append(value[:HeadSize+recordHeader], it.data...)
+	if !Valid(value) {
+		return nil
+	}
+	return value
+}
+
+// put takes a part of a query or a command, and reports whether it is valid.
 func (s *Server) put(c *served, sequence uint64, data []byte) bool {
 	if len(data) <= putHeader {
 		return false

@@ -264,6 +264,7 @@ func TestRefusal(t *testing.T) {
 		}
 		want := slices.Clone(r.seen[0].data)
 		want[4] = typeRefusal
+		want[5] = 0 // the caller's flags
 		clear(want[headerSize:])
 		if got := r.seen[3].data; !bytes.Equal(got, want) {
 			t.Errorf("%s: the reply is\n%x, want\n%x", name, got, want)
@@ -289,7 +290,7 @@ func TestCallerSpeaksForItself(t *testing.T) {
 
 type silentHost struct{}
 
-func (silentHost) State() State                { return State{Flags: Serves} }
+func (silentHost) State() State                { return State{Flags: Serves, Limit: MaxValue} }
 func (silentHost) Roster() (uint32, string)    { return 0, "" }
 func (silentHost) Send(dataplane.Addr, []byte) {}
 
@@ -310,7 +311,7 @@ func TestReplicaAllocatesNothing(t *testing.T) {
 		value, _, _ := f.Receive(r.now, sent, addressOf(0))
 		f.table.Begin(HeadOf(value), 0)
 		a := f.table.Apply(value[HeadSize:], apply)
-		a = f.store.Offer(a)
+		f.store.Offer(&a)
 		f.Answer(a.Append(encoded))
 		f.Flush()
 		f.Receive(r.now, hello, addressOf(0))

@@ -13,8 +13,10 @@ const (
 	// A replica holds at most so many long queries of all callers, and so many bytes of them.
 	maxUploads, maxUploadBytes = 1024, 64 << 20
 
-	// maxShort is the length of the longest result that fits a frame.
+	// maxShort is the length of the longest result that fits a packet.
 	maxShort = MaxValue - answerHeader
+	// MaxDirect is the length of the longest result that fits a frame.
+	MaxDirect = MaxLongValue - answerHeader
 
 	// minStored is the length from which a congested caller gets a result within its window.
 	minStored = 256
@@ -25,8 +27,12 @@ const (
 
 // Store passes long results from the applier to the loop, and long queries the other way. So the
 // loop exchanges their parts with callers while the state machine is busy. The two share nothing
-// else of this package, and take no lock. The zero value is empty.
+// else of this package, and take no lock.
 type Store struct {
+	// Crowded reports whether many answers wait for the loop. Results that exceed a packet are then
+	// stored, so that none is dropped on the way. It runs on the applier.
+	Crowded func() bool
+
 	fresh   atomic.Pointer[item] // a stack of the results that the loop has not collected
 	running atomic.Uint64        // the key of the query that runs; 0: none
 
@@ -128,21 +134,24 @@ func (s *Store) put(caller, sequence uint64, result []byte, account *atomic.Int6
 	}
 }
 
-// Offer stores the long result of a command, and returns the answer for Server.Answer. If there is
-// no space, the answer stays as Table.Apply has made it, and the caller fetches through the log.
-func (s *Store) Offer(a Answer) Answer {
-	if len(a.whole) <= maxShort || len(a.whole) > maxResult {
-		return a
+// Offer stores the long result of a command, and changes its answer to say so. If there is no
+// space, the answer stays as Table.Apply has made it, and the caller fetches through the log.
+func (s *Store) Offer(a *Answer) {
+	if s.keeps(a.whole) && len(a.whole) <= maxResult {
+		s.offer(a, a.whole)
 	}
-	return s.offer(a, a.whole)
 }
 
-func (s *Store) offer(a Answer, result []byte) Answer {
+// keeps reports whether the applier stores a result. Otherwise the Server decides.
+func (s *Store) keeps(result []byte) bool {
+	return len(result) > maxShort && (len(result) > MaxDirect || s.Crowded())
+}
+
+func (s *Store) offer(a *Answer, result []byte) {
 	if int(s.accountOf(a.Sequence).Load())+capacityFor(len(result)) <= MaxResults {
 		s.put(a.Caller, a.Sequence, result, s.accountOf(a.Sequence))
 		a.Status, a.Data = stored, nil
 	}
-	return a
 }
 
 // newUpload reserves the space for a whole query, on the loop. It returns nil if there is none.

@@ -1,6 +1,8 @@
 package transport
 
 import (
+	"math"
+
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/group"
 	"wirepaxos/paxos/internal/core/wire"
@@ -37,6 +39,17 @@ type descent struct {
 // refuses reports whether a process has shown a log that lacks the vote.
 func (d *descent) refuses(start paxos.Incarnation) bool {
 	return d.asked == start && d.admitted != start && d.verdict > group.Descends
+}
+
+// isSuspect reports whether the sender of the current frame was not admitted at its start.
+func (c *cursor) isSuspect() bool { return c.guarded == math.MaxUint64 }
+
+// guardUnlessDescends has all messages of the current frame intercepted, unless it admits their
+// sender.
+func (t *Transport) guardUnlessDescends() {
+	if !t.descends(&t.rx.header) {
+		t.rx.guarded = math.MaxUint64
+	}
 }
 
 // descends handles a frame of a process that is not admitted. It admits one that needs no proof,
@@ -97,7 +110,7 @@ func (t *Transport) sendProof(m *paxos.Message) {
 	var contains bool
 	t.links.response, contains = t.prove(m, &t.links.descent)
 	t.Send(0, &t.links.response)
-	if !t.rx.isSuspect && !t.config.Confined.Has(m.From) {
+	if !t.rx.isSuspect() && !t.config.Confined.Has(m.From) {
 		t.config.Logs.Asked(m.From, contains)
 	}
 }

@@ -63,8 +63,13 @@ func record(t *testing.T, level uint32, dir string) (report string) {
 		sessions = 2 // the replica and the plain client fill the table
 		last += " evicting"
 	}
+	maxValue := 256
+	if level >= wire.LevelLongCalls {
+		maxValue = 1280 // the parts of remote commands exceed a packet
+	}
 	port := reservePorts(t)
-	releasetest.NewCluster(t, dir, 1, port, fmt.Sprintf(settings, sessions, port+1, port+2))
+	releasetest.NewCluster(t, dir, 1, port,
+		fmt.Sprintf(settings, maxValue, sessions, port+1, port+2))
 	key := filepath.Join(t.TempDir(), "key")
 	must(t, os.WriteFile(key, []byte("send cluster:"+strings.Repeat("5a", 32)+"\n"), 0o600))
 	writer := buildWriter(t, level, "write")
@@ -79,7 +84,7 @@ func record(t *testing.T, level uint32, dir string) (report string) {
 }
 
 // settings makes the parts of a command small, and adds two clients.
-const settings = `max_value = 256
+const settings = `max_value = %d
 sessions = %d
 [[node]]
 id = 2

@@ -45,6 +45,7 @@ func main() {
 	must(err)
 	level, err := strconv.Atoi(os.Args[4])
 	must(err)
+	largeBytes = 200_000 * int(f.MaxValue) / 256
 	s := &service{file: f, key: os.Args[2]}
 	ledger := &storedtest.Ledger{}
 	s.Replica, err = replica.Open(replica.Config{File: f, Node: 1, KeyFile: s.key,
@@ -71,7 +72,9 @@ func (s *service) submit(command []byte) {
 }
 
 // large returns a command with several times as many parts as may be in flight.
-func large(name string) []byte { return bytes.Repeat([]byte(name), 200_000/len(name)) }
+func large(name string) []byte { return bytes.Repeat([]byte(name), largeBytes/len(name)) }
+
+var largeBytes int
 
 func timers(s *service) {
 	s.submit([]byte(storedtest.Timers))
