@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"wirepaxos/bench"
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/replica"
 )
@@ -21,6 +22,7 @@ func (p *Plan) Service(ctx context.Context, sender Sender) (point *bench.Point, 
 	for i := range p.File.Nodes {
 		p.File.Nodes[i].Roles |= cluster.Client // replicas submit the calls
 	}
+	p.File.MaxValue = paxos.MaxValueBytes // as in a cluster that starts with --peers
 	c, err := p.Build(ctx)
 	if err != nil {
 		return nil, err

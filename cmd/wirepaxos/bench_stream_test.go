@@ -13,7 +13,7 @@ func TestBenchStream(t *testing.T) {
 	t.Parallel()
 	dir := dirOnDisk(t)
 	s, stdout := benched(t, append([]string{"stream", "--transport", "udp", "--rounds", "1",
-		"--state-dir", dir, "--points", "memory-o64|wal-o1-stream"}, brief...)...)
+		"--state-dir", dir, "--points", "udp-memory-o64|wal-o1-stream|memory-4096b-o64-(stream|client)"}, brief...)...)
 	var names []string
 	for _, p := range s.Scenarios[0].Points {
 		names = append(names, p.Name)
@@ -22,7 +22,7 @@ func TestBenchStream(t *testing.T) {
 		}
 	}
 	want := []string{"udp-memory-o64-client", "udp-memory-o64-stream", "udp-memory-o64-start",
-		"udp-wal-o1-stream"}
+		"udp-memory-4096b-o64-client", "udp-memory-4096b-o64-stream", "udp-wal-o1-stream"}
 	if !slices.Equal(names, want) || len(s.Scenarios[0].Aims) != 2 {
 		t.Errorf("points %q, want %q and two aims\n%s", names, want, stdout)
 	}

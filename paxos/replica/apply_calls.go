@@ -10,7 +10,7 @@ import "wirepaxos/paxos/internal/shell/call"
 // maxEncoded is the length from which answers go to the loop before their value has ended.
 const maxEncoded = 16 << 10
 
-// applyCalls applies a record with calls, as far as the stint goes, and reports whether that is all.
+// applyCalls applies a record's calls as far as the stint goes, and reports whether it ended.
 func (a *applier) applyCalls(r record, s *stint) (ended bool) {
 	c := &a.callers
 	c.rest = r.value

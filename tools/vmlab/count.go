@@ -49,13 +49,25 @@ func countedLoads() (loads []script.Point) {
 	return loads
 }
 
+// pointsOf returns the points of a set-up. Streams are counted in lockstep, with zero-copy.
+func (o *options) pointsOf(setup string) []script.Point {
+	points := countedLoads()
+	for _, p := range countedLoads() {
+		if p.Key && setup == script.ZeroCopy && !o.processes {
+			p.Stream = true
+			points = append(points, p)
+		}
+	}
+	return points
+}
+
 // countSteps returns a step for each point. Only wirepaxos can run in lockstep.
 func (o *options) countSteps() (steps []script.Step) {
 	for _, setup := range countedSetups {
 		if setup == script.Etcd && !o.processes {
 			continue
 		}
-		for _, p := range countedLoads() {
+		for _, p := range o.pointsOf(setup) {
 			p.Setup, p.Profile = setup, o.profile
 			p.Lockstep = !o.processes
 			argument, _ := json.Marshal(p) // strings and numbers always marshal

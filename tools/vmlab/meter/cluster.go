@@ -6,6 +6,7 @@ import (
 	"os/exec"
 
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/paxos"
 	"wirepaxos/tools/vmlab/internal/script"
 )
 
@@ -26,16 +27,22 @@ func writeCluster(p script.Point, all hosts, timing string) error {
 	if p.Setup == script.UDP {
 		transport = "udp"
 	}
+	maxValue := 8192
+	if p.Stream {
+		maxValue = paxos.MaxValueBytes // as in a cluster that starts with --peers
+	}
 	text := fmt.Sprintf(`cluster = "0x766d6c61622d6963"
 transport = %q
 storage = "memory"
-max_value = 8192
+max_value = %d
 encrypt = %v
-`, transport, p.Key)
+`, transport, maxValue, p.Key)
 	for i, h := range all {
 		roles := `"acceptor", "proposer", "learner"`
 		if i == replicas {
 			roles = `"client"`
+		} else if p.Stream {
+			roles += `, "client"`
 		}
 		text += fmt.Sprintf("\n[[node]]\nid = %d\nroles = [%s]\n", i+1, roles)
 		if p.Setup == script.UDP {

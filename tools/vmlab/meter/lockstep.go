@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -30,13 +31,15 @@ type lockstep struct {
 	load    batchLoad
 	batch   int // values
 	now     paxos.Time
+	stream  *streamSender // nil: the client is a node
 }
 
 // member is a node in lockstep.
 type member struct {
-	*node.Process
-	id    paxos.NodeID
-	spent int64 // instructions of its turns
+	*node.Process // nil: it is a stream
+	cycle         func(now paxos.Time) (work int)
+	id            paxos.NodeID
+	spent         int64 // instructions of its turns
 }
 
 // openLockstep opens a node on each host. The caller closes the result, also after an error.
@@ -62,14 +65,18 @@ func openLockstep(p script.Point, all hosts, stateDir string) (*lockstep, error)
 		if p.Key {
 			spec.KeyFile = keyFile
 		}
+		if i == replicas && p.Stream {
+			return l, l.dialStream(file, h)
+		}
 		if i == replicas {
 			spec.Client = &node.ClientSpec{Source: &l.load, Sessions: 1, Outstanding: p.InFlight,
 				MaxValue: p.Size}
 		}
-		err := h.inside(func() (err error) {
-			m.Process, err = node.Open(spec)
-			return err
-		})
+		open := m.openPlain
+		if p.Stream {
+			open = func(spec node.Spec) error { return m.openReplica(spec, &l.now) }
+		}
+		err := h.inside(func() error { return open(spec) })
 		if err != nil {
 			return l, fmt.Errorf("the node on %s: %w", h.nic, err)
 		}
@@ -79,9 +86,23 @@ func openLockstep(p script.Point, all hosts, stateDir string) (*lockstep, error)
 	return l, nil
 }
 
+// openPlain opens a node that applies nothing.
+func (m *member) openPlain(spec node.Spec) (err error) {
+	m.Process, err = node.Open(spec)
+	if err == nil {
+		m.cycle = m.Loop().Turn
+	}
+	return err
+}
+
 func (l *lockstep) close() {
 	for _, m := range l.members {
-		m.Close()
+		if m.Process != nil {
+			m.Close()
+		}
+	}
+	if l.stream != nil {
+		_ = l.stream.Close() // the count is made
 	}
 }
 
@@ -89,7 +110,9 @@ func (l *lockstep) close() {
 func (l *lockstep) run(batches int) error {
 	for range batches {
 		l.load.wanted += l.batch
-		l.members[0].Prompt()
+		if l.stream == nil {
+			l.members[0].Prompt()
+		}
 		for end := l.now + stallNs; l.load.delivered < l.load.wanted; l.now += roundNs {
 			if l.now > end {
 				return fmt.Errorf("only %d of %d values were delivered", l.load.delivered,
@@ -106,7 +129,7 @@ func (l *lockstep) run(batches int) error {
 // turn cycles until the node has nothing to do.
 func (m *member) turn(now paxos.Time) {
 	began := dataplane.Now()
-	for m.Loop().Turn(now) > 0 {
+	for m.cycle(now) > 0 {
 	}
 	m.spent += dataplane.Now() - began
 }
@@ -122,7 +145,10 @@ func (m *member) leads() (leads bool) {
 
 // sortByRole orders the turns as a value meets the nodes, whichever has won the election.
 func (l *lockstep) sortByRole() {
-	answers := l.members[0].Clients()[0].Learner()
+	var answers paxos.NodeID
+	if l.stream == nil {
+		answers = l.members[0].Clients()[0].Learner()
+	}
 	rank := func(m *member) int {
 		switch {
 		case m.leads():
@@ -132,7 +158,9 @@ func (l *lockstep) sortByRole() {
 		}
 		return 2
 	}
-	slices.SortFunc(l.members[1:], func(a, b *member) int { return rank(a) - rank(b) })
+	slices.SortFunc(l.members[1:], func(a, b *member) int {
+		return cmp.Or(rank(a)-rank(b), int(a.id)-int(b.id)) // a stream asks the lower follower
+	})
 }
 
 // batchLoad is the client's node.Source. It submits values until it has the wanted number.

@@ -19,11 +19,16 @@ type Point struct {
 	Profile  bool   `json:"profile"` // also count by function
 	// Lockstep runs all nodes on one thread, in fixed batches. Otherwise each is a process.
 	Lockstep bool `json:"lockstep"`
+	// Stream has a replica.Stream load replicas with a state machine. It needs Lockstep and Key.
+	Stream bool `json:"stream"`
 }
 
 // Name returns the name of the point's step, such as "udp-1000x64-key".
 func (p Point) Name() string {
 	name := fmt.Sprintf("%s-%dx%d", p.Setup, p.Size, p.InFlight)
+	if p.Stream {
+		return name + "-stream"
+	}
 	if p.Key {
 		return name + "-key"
 	}
