@@ -55,7 +55,11 @@ func (a *applier) isShortCall(r call.Record) bool {
 func (a *applier) applyCall(r call.Record, answers bool) {
 	c := &a.callers
 	if !a.halted() {
-		answer := c.table.Apply(r, a.executeCall)
+		var answer call.Answer
+		if c.table.Claim(r, &answer) {
+			answer.Status, answer.Data = a.executeCall(r.Data())
+			c.table.Complete(&answer)
+		}
 		if answers && answer.Status != 0 && a.database.failed() == nil {
 			c.store.Offer(&answer)
 			c.encoded = answer.Append(c.encoded)

@@ -42,8 +42,11 @@ func (c *core) take(level uint32, values ...[]byte) (answers []string) {
 	}
 	c.applier.drain()
 	c.applier.callers.answers.takeWhile(func(r record) bool {
-		b := r.value
-		answers = append(answers, fmt.Sprintf("%d:%s", b[10], b[23:]))
+		for b := r.value[8:]; len(b) > 0; {
+			end := 15 + binary.LittleEndian.Uint16(b)
+			answers = append(answers, fmt.Sprintf("%d:%s", b[2], b[15:end]))
+			b = b[end:]
+		}
 		return true
 	})
 	return answers

@@ -56,6 +56,7 @@ type testStream struct {
 	*Stream
 	t        *testing.T
 	port     *lossyPort
+	command  []byte // of count
 	offered  uint64
 	reported uint64
 	outcomes []string
@@ -63,7 +64,7 @@ type testStream struct {
 
 func dialStream(t *testing.T, cfg ClientConfig) *testStream {
 	t.Helper()
-	s := &testStream{t: t}
+	s := &testStream{t: t, command: make([]byte, 64)}
 	var err error
 	s.Stream, err = DialStream(within(t, time.Minute), cfg, s.note)
 	must(t, err)
@@ -402,11 +403,12 @@ func (s *testStream) checkNumber(tag uint64, result []byte, err error) {
 
 // count has a stream submit the next n numbers to a successor. step runs after each cycle.
 func (s *testStream) count(n uint64, step func()) {
-	var command [64]byte
+	command := s.command
+	window := min(StreamWindow, streamBytes/len(command))
 	for end := s.offered + n; s.reported < end; step() {
-		for ; s.offered < end && s.Pending() < StreamWindow; s.offered++ {
-			binary.LittleEndian.PutUint64(command[:], s.offered)
-			_, _ = s.Offer(s.offered, command[:])
+		for ; s.offered < end && s.Pending() < window; s.offered++ {
+			binary.LittleEndian.PutUint64(command, s.offered)
+			_, _ = s.Offer(s.offered, command)
 		}
 		if s.Cycle(dataplane.Now()) == 0 {
 			time.Sleep(50 * time.Microsecond)
@@ -416,11 +418,18 @@ func (s *testStream) count(n uint64, step func()) {
 
 // The cycle runs while the client's lock is taken, and allocates nothing, probes included.
 func TestStreamNeitherLocksNorAllocates(t *testing.T) {
+	for _, size := range []int{64, 1100, 15_000} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) { checkQuietStream(t, size) })
+	}
+}
+
+func checkQuietStream(t *testing.T, size int) {
 	m := &successor{slow: new(atomic.Bool)}
 	key := newKeyFile(t)
 	_, address, _ := openAlone(t, key, m)
 	s := dialStream(t, ClientConfig{Peers: address, KeyFile: key})
 	s.done = s.checkNumber
+	s.command = make([]byte, size)
 	if n := cap(s.client.caller.Ended); n < StreamWindow {
 		t.Errorf("after a pause all commands end in one cycle, and only %d fit", n)
 	}

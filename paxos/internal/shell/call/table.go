@@ -134,48 +134,84 @@ func (t *Table) IsNew(h Head, r Record) bool {
 // Apply calls apply with the data of a new call, and keeps the result. It returns the answer to the
 // record, which is valid until the next call of a method. Its Status is 0 if there is none.
 // A call for which apply returns Orphaned stays new.
-func (t *Table) Apply(r Record, apply func(data []byte) (Status, []byte)) Answer {
+func (t *Table) Apply(r Record, apply func(data []byte) (Status, []byte)) (a Answer) {
+	if t.Claim(r, &a) {
+		a.Status, a.Data = apply(r.Data())
+		t.Complete(&a)
+	}
+	return a
+}
+
+// Claim is the first half of Apply, and reports whether the call is new. The owner then sets the
+// answer's Status and Data, and calls Complete. Otherwise the answer is complete.
+func (t *Table) Claim(r Record, a *Answer) (isNew bool) {
 	e, data := t.current, r.Data()
-	a := Answer{Caller: t.head.Caller, Sequence: r.sequence(&t.head)}
+	a.Caller = t.head.Caller
+	a.Sequence = r.sequence(&t.head)
+	a.Offset = 0
 	fetch := data[0] == 0
+	isNew = e != nil && e.isNew(a.Sequence)
+	isEarly := isNew && e.isEarly(&t.head, a.Sequence)
+	if isNew && !isEarly && !fetch {
+		word, mask := e.bit(a.Sequence)
+		*word |= mask
+		return true
+	}
+	*a = Answer{Caller: a.Caller, Sequence: a.Sequence}
 	switch {
 	case e == nil:
 		a.Status = Expired
-	case a.Sequence < e.base:
-	case !e.isNew(a.Sequence):
+	case isEarly:
+		*a = t.skip()
+		return false
+	case !isNew && a.Sequence >= e.base:
 		a.Status, a.Data = e.find(a.Sequence)
-	case e.isEarly(&t.head, a.Sequence):
-		return t.skip()
-	case !fetch:
-		word, mask := e.bit(a.Sequence)
-		*word |= mask
-		a.Status, a.Data = apply(data)
-		if a.Status == Orphaned {
-			*word &^= mask
-			return a
-		}
-		t.keep(e, &a)
 	}
 	if fetch {
 		a.Offset = le.Uint32(data[1:])
+		a.Data = a.Data[min(int(a.Offset), len(a.Data)):]
 	} else {
 		a.whole = a.Data
 	}
-	return a.burst()
+	a.cutToBurst()
+	return false
+}
+
+// Complete is the second half of Apply.
+func (t *Table) Complete(a *Answer) {
+	a.whole = a.Data
+	if a.Status == Orphaned {
+		word, mask := t.current.bit(a.Sequence)
+		*word &^= mask
+		return
+	}
+	t.keep(t.current, a)
+	a.cutToBurst()
 }
 
 // keep stores a result. Beyond MaxResults it drops those of the least recently used callers.
 func (t *Table) keep(e *entry, a *Answer) {
-	live, size := e.results[e.dead:], resultHeader+len(a.Data)
-	if a.Status == Lost || len(live)+size > MaxResults {
+	size := resultHeader + len(a.Data)
+	if a.Status == Lost || len(e.results)-e.dead+size > MaxResults {
 		return
 	}
 	if need := len(e.results) + size; need > cap(e.results) { // append might exceed MaxResults
 		grown := make([]byte, 0, min(need+len(e.results)/4, MaxResults))
-		t.setResults(e, append(grown, live...))
+		t.setResults(e, append(grown, e.results[e.dead:]...))
 	}
-	e.results = append(le.AppendUint64(e.results, a.Sequence), byte(a.Status))
-	e.results = append(le.AppendUint32(e.results, uint32(len(a.Data))), a.Data...)
+	at := len(e.results)
+	e.results = e.results[:at+size]
+	b := e.results[at:]
+	le.PutUint32(b[9:], uint32(len(a.Data)))
+	b[8] = byte(a.Status)
+	le.PutUint64(b, a.Sequence)
+	copy(b[resultHeader:], a.Data)
+	if t.bytes > MaxResults {
+		t.dropOldResults()
+	}
+}
+
+func (t *Table) dropOldResults() {
 	for at := t.order.Front(); t.bytes > MaxResults; at = at.Next() {
 		t.setResults(at.Value.(*entry), nil)
 	}
