@@ -27,7 +27,7 @@ func (a *applier) applyCalls(r record, s *stint) (ended bool) {
 		if a.hasNoTime(s) {
 			break
 		}
-		isShort := !a.overdue() && a.isShortCall(next)
+		isShort := !a.overdue() && (a.isShortCall(next) || a.isShortCallOfPart(next))
 		if !s.admits(isShort) {
 			break
 		}
@@ -49,6 +49,16 @@ func (a *applier) applyCalls(r record, s *stint) (ended bool) {
 func (a *applier) isShortCall(r call.Record) bool {
 	data := r.Data()
 	return a.share.short != nil && data[0] == kindCommand && a.share.short.IsShort(data[kindSize:])
+}
+
+// isShortCallOfPart is isShortPart for a call. A repeated or skipped one must leave no trace.
+func (a *applier) isShortCallOfPart(r call.Record) bool {
+	data, table := r.Data(), &a.callers.table
+	if a.share.short == nil || data[0] != kindPart || !table.IsNew(table.Head(), r) {
+		return false
+	}
+	isOrphaned := table.Head().Round != 0 && !a.parts.continues(data)
+	return !isOrphaned && a.isShortPart(data)
 }
 
 // applyCall applies a call of the present value. answers says that this replica sends its result.
