@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"bytes"
+	"encoding/binary"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,14 +12,14 @@ import (
 	"wirepaxos/paxos/internal/shell/call"
 )
 
-// lettered is a state machine whose commands are short, except for the letters in long.
+// lettered is a state machine whose commands are short, unless they begin with a letter of long.
 type lettered struct {
 	hooked
 	long string
 }
 
 func (m *lettered) IsShort(command []byte) bool {
-	return !strings.Contains(m.long, string(command))
+	return !strings.Contains(m.long, string(command[:1]))
 }
 
 // deliverLetters delivers a value of callsOf.
@@ -108,5 +110,77 @@ func TestTurnEndsWithinAValue(t *testing.T) {
 	}
 	if fmt.Sprint(turns) != "[3 6 7]" {
 		t.Errorf("the turns end behind the commands %v", turns)
+	}
+}
+
+// callOf appends a call with a sequence to a value.
+func callOf(value []byte, sequence uint16, data []byte) []byte {
+	value = binary.LittleEndian.AppendUint16(value, uint16(len(data)))
+	return append(binary.LittleEndian.AppendUint16(value, sequence), data...)
+}
+
+// newLender returns a replica whose loop applies values at once. It lists each command's first
+// byte and length, with a star if the loop has applied it.
+func newLender(t *testing.T, long string) (*core, *strings.Builder) {
+	seen := &strings.Builder{}
+	m := &lettered{long: long}
+	c := newCallee(m)
+	m.before = func(command Command) {
+		if bytes.Count(command.Data, command.Data[:1]) != len(command.Data) {
+			t.Errorf("command %c is damaged", command.Data[0])
+		}
+		fmt.Fprintf(seen, "%c%d%s ", command.Data[0], len(command.Data),
+			map[bool]string{true: "*"}[c.applier.share.onLoop.Load()])
+	}
+	c.applier.shareWithLoop()
+	c.applier.feeder.live = true
+	c.applier.share.clock = func() int64 { return 1 }
+	c.applier.pace.clock = c.applier.share.clock
+	c.applier.pace.cost.Store(1)
+	return c, seen
+}
+
+// deliverAndReuse delivers a value, and overwrites it as a learner may.
+func (c *core) deliverAndReuse(value []byte) {
+	c.deliver(&paxos.Delivery{Sequence: 1, Level: paxos.Level{Library: wire.LevelLongCalls},
+		Data: value})
+	clear(value)
+}
+
+// The calls that the loop leaves of a lent value are copied, wherever it stops.
+func TestLentValueOutlivesItsDelivery(t *testing.T) {
+	for long, want := range map[string]string{"-": "a601* b601* c601* ", "a": "a601 b601 c601 ",
+		"c": "a601* b601* c601 "} {
+		c, seen := newLender(t, long)
+		value := callsOf(1, "")
+		for i, letter := range []string{"a", "b", "c"} {
+			value = callOf(value, uint16(i), []byte("\x01"+strings.Repeat(letter, 601)))
+		}
+		c.deliverAndReuse(value)
+		c.applier.drain()
+		if seen.String() != want || c.applier.ring.pending() {
+			t.Errorf("with a long %s the commands are %q, want %q", long, seen, want)
+		}
+	}
+}
+
+// The loop joins a command in memory that an earlier one has left, and applies it if it is short. A
+// repeated part with other bytes changes nothing.
+func TestLoopJoinsParts(t *testing.T) {
+	c, seen := newLender(t, "c")
+	part := func(letter byte, id uint64, sequence uint16, offset int) {
+		data := appendPartHeader(nil, id, 2000, offset)
+		data = append(data, bytes.Repeat([]byte{letter}, 1000)...)
+		c.deliverAndReuse(callOf(callsOf(1, ""), sequence, data))
+		c.applier.drain()
+		c.applier.handBack()
+	}
+	for i, letter := range []byte("abc") {
+		part(letter, uint64(i), uint16(2*i), 0)
+		part('x', uint64(i), uint16(2*i), 0)
+		part(letter, uint64(i), uint16(2*i+1), 1000)
+	}
+	if want := "a2000* b2000* c2000 "; seen.String() != want {
+		t.Errorf("the commands are %q, want %q", seen, want)
 	}
 }

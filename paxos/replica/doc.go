@@ -226,7 +226,8 @@
 //
 // Waking the goroutine takes longer than most commands do. So a ShortMachine says which commands
 // the loop may apply itself. The state machine has one owner at a time. A long command goes to the
-// goroutine: the loop goes on voting, and what is delivered meanwhile waits in the ring.
+// goroutine: the loop goes on voting, and what is delivered meanwhile waits in the ring. IsShort
+// may get a command of any length.
 //
 // Submit still wakes two threads. An event-loop hook, Config.Guest, serves clients on the loop, and
 // submits and reads through Jobs. Then a command runs to completion on one thread. The jobs of a
