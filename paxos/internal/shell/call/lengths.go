@@ -22,7 +22,9 @@ const (
 
 	// windowShare bounds a frame by this share of the window, so that several are in flight.
 	windowShare = 4
-	// flowShare is the same for the window of a flow.
+	// loadShare bounds it by this share of the open calls, for lossyNs after a loss.
+	loadShare = 8
+	// flowShare is windowShare for a flow.
 	flowShare = 16
 )
 
@@ -51,9 +53,14 @@ func (c *Caller) longBody(peer, bytes int) int {
 	return min(bytes, int(c.peers[peer].Limit), MaxLongValue)
 }
 
-// frameLimit returns the length up to which a body for a peer takes further records.
-func (c *Caller) frameLimit(peer, window int) int {
-	bytes := min(c.lengths.clean/frameShare, window/windowShare, int(c.peers[peer].Limit))
+// frameLimit returns the length up to which a body takes further records, if they are like one of
+// n bytes. Only a later frame shows a loss before the timeout, so a lossy path gets several.
+func (l *lane) frameLimit(peer, n int) int {
+	c := l.c
+	bytes := min(c.lengths.clean/frameShare, l.window/windowShare, int(c.peers[peer].Limit))
+	if c.now < c.lossyUntil {
+		bytes = min(bytes, int(l.next-l.oldest)*n/loadShare)
+	}
 	return c.longBody(peer, bytes)
 }
 
@@ -62,10 +69,10 @@ func (c *Caller) largest(peer, share int) int {
 	return c.longBody(peer, c.lengths.clean/share) - HeadSize - recordHeader
 }
 
-// flowLimit is frameLimit for the parts of queries, or for all that a peer sends. A far path limits
-// those before a processor does, and its window suffers from bursts and coarse losses.
+// flowLimit is frameLimit for the parts of queries, or for all that a peer sends. A far or lossy
+// path limits those before a processor does, and its window suffers from bursts and coarse losses.
 func (c *Caller) flowLimit(peer int, upload bool) int {
-	if c.peers[peer].rtt > nearNs {
+	if c.peers[peer].rtt > nearNs || c.now < c.lossyUntil {
 		return c.limit
 	}
 	bytes := c.lengths.clean / frameShare

@@ -111,6 +111,18 @@ func TestLongFramesShrinkWithLoss(t *testing.T) {
 	}
 }
 
+// If one frame had all open commands, each loss would cost a timeout.
+func TestLossyPathGetsSeveralFrames(t *testing.T) {
+	r, c := newLongRig(t, true)
+	c.noteLoss()
+	calls, began := r.startLong(c, 64, 64), r.now
+	r.loseFirst(t, false)
+	r.checkOrder(t, calls)
+	if r.now-began >= c.cfg.Retry {
+		t.Errorf("a lost packet costs %d ns", r.now-began)
+	}
+}
+
 // Commands that were left whole still arrive when the path begins to lose every long frame.
 func TestPathWithoutLongFrames(t *testing.T) {
 	for _, ordered := range []bool{false, true} {
