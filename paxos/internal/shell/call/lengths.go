@@ -31,7 +31,7 @@ const (
 // lengths is what a caller knows about the loss on its paths.
 type lengths struct {
 	clean  int // bytes that have lately arrived between two losses
-	lostAt paxos.Time
+	lostAt paxos.Time // 0: never
 }
 
 func (l *lengths) noteArrival(bytes int) { l.clean = min(l.clean+bytes, maxClean) }
@@ -43,6 +43,8 @@ func (l *lengths) noteLoss(now paxos.Time) {
 		l.lostAt = now
 	}
 }
+
+func (l *lengths) isLossy(now paxos.Time) bool { return l.lostAt != 0 && now-l.lostAt < lossyNs }
 
 // longBody returns the length of the longest body for a peer, which may be -1, that is within
 // some bytes. It is that of one packet unless two are within them.
@@ -58,7 +60,7 @@ func (c *Caller) longBody(peer, bytes int) int {
 func (l *lane) frameLimit(peer, n int) int {
 	c := l.c
 	bytes := min(c.lengths.clean/frameShare, l.window/windowShare, int(c.peers[peer].Limit))
-	if c.now < c.lossyUntil {
+	if c.lengths.isLossy(c.now) {
 		bytes = min(bytes, int(l.next-l.oldest)*n/loadShare)
 	}
 	return c.longBody(peer, bytes)
@@ -72,7 +74,7 @@ func (c *Caller) largest(peer, share int) int {
 // flowLimit is frameLimit for the parts of queries, or for all that a peer sends. A far or lossy
 // path limits those before a processor does, and its window suffers from bursts and coarse losses.
 func (c *Caller) flowLimit(peer int, upload bool) int {
-	if c.peers[peer].rtt > nearNs || c.now < c.lossyUntil {
+	if c.peers[peer].rtt > nearNs || c.lengths.isLossy(c.now) {
 		return c.limit
 	}
 	bytes := c.lengths.clean / frameShare
