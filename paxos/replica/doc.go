@@ -66,7 +66,7 @@
 //
 // # Large commands
 //
-// A command that exceeds a value of the cluster, or a packet of a Client, goes in parts. Small
+// A command that exceeds a value of the cluster, or a frame of a Client, goes in parts. Small
 // commands pass it. Replicas keep up to 256 MiB of unfinished commands. From library level 8 on,
 // they drop one that has had no new part for 30 seconds. If it was only interrupted, Submit sends
 // it again. (paxos/PROTOCOL.md, "Large commands")
@@ -249,10 +249,11 @@ package replica
 //	reads           reads.go, panic.go
 //	overload        backlog.go, pace.go
 //	deadlines       deadline.go, clock.go
-//	remote clients  dial.go, client.go, pending.go; on the replica calls.go, queries.go
+//	remote clients  dial.go, client.go, pending.go; on the replica calls.go, apply_calls.go,
+//	                queries.go
 //	events          events.go; followers in events_client.go, events_stream.go
 //	on disk         database.go, stuck.go
-//	on the loop     share.go, guest.go
+//	on the loop     share.go, guest.go, lend.go
 //	stalls          stall.go, diagnose.go
 //	ending          halt.go
 //	verification    digest.go

@@ -9,6 +9,7 @@ import (
 
 	"wirepaxos/paxos/internal/core/longframe"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/bootstrap"
 )
 
 // newLongRig returns replicas that take long frames, and a caller that has left its slow start.
@@ -41,6 +42,17 @@ func (r *rig) longPackets(since int, outbound bool) (n int) {
 		}
 	}
 	return n
+}
+
+// A replica gives the server all that Is claims, before it looks for messages.
+func TestFramesOfNodesAreNoCalls(t *testing.T) {
+	for _, kind := range []uint8{wire.FrameMessages, wire.FrameSealed, wire.FrameEncrypted,
+		wire.FrameShared, longframe.Kind, bootstrap.FrameKind} {
+		frame := append(le.AppendUint16(nil, wire.Magic), wire.Version, kind)
+		if Is(append(frame, make([]byte, overhead)...)) {
+			t.Errorf("a frame of kind %d counts as a call", kind)
+		}
+	}
 }
 
 func TestCallsShareALongValue(t *testing.T) {
