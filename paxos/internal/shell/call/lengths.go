@@ -30,7 +30,7 @@ const (
 
 // lengths is what a caller knows about the loss on its paths.
 type lengths struct {
-	clean  int // bytes that have lately arrived between two losses
+	clean  int        // bytes that have lately arrived between two losses
 	lostAt paxos.Time // 0: never
 }
 
