@@ -164,6 +164,27 @@ func TestLentValueOutlivesItsDelivery(t *testing.T) {
 	}
 }
 
+// A state machine may append to its command, or decode it in place. That must change neither the
+// next command nor the learner's value, which the log may still need.
+func TestApplyOwnsItsCommand(t *testing.T) {
+	c, seen := newLender(t, "-")
+	m := c.applier.machine.(*lettered)
+	note := m.before
+	m.before = func(command Command) {
+		note(command)
+		clear(append(command.Data, 0))
+		clear(command.Data)
+	}
+	value := callOf(callsOf(1, ""), 0, []byte("\x01"+strings.Repeat("a", 601)))
+	value = callOf(value, 1, []byte("\x01"+strings.Repeat("b", 601)))
+	before := bytes.Clone(value)
+	c.deliver(&paxos.Delivery{Sequence: 1, Level: paxos.Level{Library: wire.LevelLongCalls},
+		Data: value})
+	if seen.String() != "a601* b601* " || !bytes.Equal(value, before) {
+		t.Errorf("the commands are %q, or the value has changed", seen)
+	}
+}
+
 // The loop joins a command in memory that an earlier one has left, and applies it if it is short. A
 // repeated part with other bytes changes nothing.
 func TestLoopJoinsParts(t *testing.T) {

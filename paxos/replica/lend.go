@@ -3,8 +3,9 @@ package replica
 import "wirepaxos/paxos/internal/shell/call"
 
 // The copy into the ring is the costliest one of a long command, since the ring is not in the
-// cache. So the loop applies a value with such calls while the learner still has it. The value gets
-// its record as usual, and only the calls that the loop leaves are copied there.
+// cache. So the loop applies a value with such calls at once, from one buffer that is. The value
+// gets its record as usual, and only the calls that the loop leaves are copied there. The state
+// machine never gets the learner's own bytes: if it changed them, it would damage the log.
 
 // minLent is the length of a call from which its copy costs more than a fast Apply.
 const minLent = 512
@@ -19,11 +20,10 @@ func (f *feeder) lend(r record, from origin) bool {
 	valueEnd := f.reserve(r)
 	f.countCalls(r.value, from, valueEnd)
 	f.publish() // nobody else reads the ring while the lock is held
-	a.ring.lent = r.value
+	a.ring.lent = append(a.ring.lent[:0], r.value...)
 	a.ring.lentEnd = valueEnd
 	s := stint{onLoop: true, began: a.share.lendingSince}
 	a.workOnLoop(&s)
-	a.ring.lent = nil
 	a.ring.lentEnd = 0
 	if applied := a.ring.taken.Load() + headerSize; applied < valueEnd {
 		left := min(int(valueEnd-applied), len(r.value))

@@ -3,6 +3,10 @@ package call
 // A lane hands a call to a flow while its long query or its long result is on the way. Meanwhile
 // the call is not in the lane's window, and has no timeout there.
 
+// maxWholeBackoff is the backoff from which long commands are uploaded. The parts that then arrive
+// would otherwise make the path look good for the next one.
+const maxWholeBackoff = 3
+
 // needsUpload reports whether a call is too long for one frame to its peer. The owner has cut its
 // commands to fit, so one of them is uploaded only if the path has since become much worse: a
 // frame that needs all of many packets might never arrive.
@@ -11,7 +15,7 @@ func (l *lane) needsUpload(call *Call) bool {
 	case len(call.Data) <= l.c.Largest():
 		return false
 	case l.kind == Command:
-		return len(call.Data) > l.c.largest(call.peer, lastShare)
+		return l.backoff >= maxWholeBackoff || len(call.Data) > l.c.largest(call.peer, lastShare)
 	}
 	return len(call.Data) > l.c.largest(call.peer, wholeShare)
 }

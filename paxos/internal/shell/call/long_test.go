@@ -146,10 +146,10 @@ func TestPathWithoutLongFrames(t *testing.T) {
 		}
 		queries := []*Call{echo(c, Query, 10_000)}
 		for steps := 0; c.Pending(); steps++ {
-			if steps > 20e9/stepNs {
+			if steps > 3e9/stepNs {
 				t.Fatalf("ordered %v: the calls do not end", ordered)
 			}
-			if steps == 3e9/stepNs {
+			if steps == 4e8/stepNs {
 				r.restart(0) // it loses the parts that it has
 			}
 			r.run(1)
