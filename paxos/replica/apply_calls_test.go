@@ -119,9 +119,9 @@ func callOf(value []byte, sequence uint16, data []byte) []byte {
 	return append(binary.LittleEndian.AppendUint16(value, sequence), data...)
 }
 
-// newLender returns a replica whose loop applies values at once. It lists each command's first
-// byte and length, with a star if the loop has applied it.
-func newLender(t *testing.T, long string) (*core, *strings.Builder) {
+// newListing returns a replica that lists each command's first byte and length,
+// with a star if the loop has applied it.
+func newListing(t *testing.T, long string) (*core, *strings.Builder) {
 	seen := &strings.Builder{}
 	m := &lettered{long: long}
 	c := newCallee(m)
@@ -136,38 +136,22 @@ func newLender(t *testing.T, long string) (*core, *strings.Builder) {
 	c.applier.feeder.live = true
 	c.applier.share.clock = func() int64 { return 1 }
 	c.applier.pace.clock = c.applier.share.clock
-	c.applier.pace.cost.Store(1)
 	return c, seen
 }
 
-// deliverAndReuse delivers a value, and overwrites it as a learner may.
-func (c *core) deliverAndReuse(value []byte) {
+// applyAsALoop delivers a value, and has the loop and then the goroutine apply it.
+func (c *core) applyAsALoop(value []byte) {
 	c.deliver(&paxos.Delivery{Sequence: 1, Level: paxos.Level{Library: wire.LevelLongCalls},
 		Data: value})
-	clear(value)
-}
-
-// The calls that the loop leaves of a lent value are copied, wherever it stops.
-func TestLentValueOutlivesItsDelivery(t *testing.T) {
-	for long, want := range map[string]string{"-": "a601* b601* c601* ", "a": "a601 b601 c601 ",
-		"c": "a601* b601* c601 "} {
-		c, seen := newLender(t, long)
-		value := callsOf(1, "")
-		for i, letter := range []string{"a", "b", "c"} {
-			value = callOf(value, uint16(i), []byte("\x01"+strings.Repeat(letter, 601)))
-		}
-		c.deliverAndReuse(value)
-		c.applier.drain()
-		if seen.String() != want || c.applier.ring.pending() {
-			t.Errorf("with a long %s the commands are %q, want %q", long, seen, want)
-		}
-	}
+	c.applier.turn(1)
+	c.applier.drain()
+	c.applier.handBack()
 }
 
 // A state machine may append to its command, or decode it in place. That must change neither the
 // next command nor the learner's value, which the log may still need.
 func TestApplyOwnsItsCommand(t *testing.T) {
-	c, seen := newLender(t, "-")
+	c, seen := newListing(t, "-")
 	m := c.applier.machine.(*lettered)
 	note := m.before
 	m.before = func(command Command) {
@@ -178,8 +162,7 @@ func TestApplyOwnsItsCommand(t *testing.T) {
 	value := callOf(callsOf(1, ""), 0, []byte("\x01"+strings.Repeat("a", 601)))
 	value = callOf(value, 1, []byte("\x01"+strings.Repeat("b", 601)))
 	before := bytes.Clone(value)
-	c.deliver(&paxos.Delivery{Sequence: 1, Level: paxos.Level{Library: wire.LevelLongCalls},
-		Data: value})
+	c.applyAsALoop(value)
 	if seen.String() != "a601* b601* " || !bytes.Equal(value, before) {
 		t.Errorf("the commands are %q, or the value has changed", seen)
 	}
@@ -188,13 +171,11 @@ func TestApplyOwnsItsCommand(t *testing.T) {
 // The loop joins a command in memory that an earlier one has left, and applies it if it is short. A
 // repeated part with other bytes changes nothing.
 func TestLoopJoinsParts(t *testing.T) {
-	c, seen := newLender(t, "c")
+	c, seen := newListing(t, "c")
 	part := func(letter byte, id uint64, sequence uint16, offset int) {
 		data := appendPartHeader(nil, id, 2000, offset)
 		data = append(data, bytes.Repeat([]byte{letter}, 1000)...)
-		c.deliverAndReuse(callOf(callsOf(1, ""), sequence, data))
-		c.applier.drain()
-		c.applier.handBack()
+		c.applyAsALoop(callOf(callsOf(1, ""), sequence, data))
 	}
 	for i, letter := range []byte("abc") {
 		part(letter, uint64(i), uint16(2*i), 0)

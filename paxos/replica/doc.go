@@ -253,7 +253,7 @@ package replica
 //	                queries.go
 //	events          events.go; followers in events_client.go, events_stream.go
 //	on disk         database.go, stuck.go
-//	on the loop     share.go, guest.go, lend.go
+//	on the loop     share.go, guest.go
 //	stalls          stall.go, diagnose.go
 //	ending          halt.go
 //	verification    digest.go

@@ -139,9 +139,9 @@ func TestLossyPathGetsSeveralFrames(t *testing.T) {
 func TestPathWithoutLongFrames(t *testing.T) {
 	for _, ordered := range []bool{false, true} {
 		r, c := newLongRig(t, ordered)
-		var calls []*Call
-		for range 20 {
-			calls = append(calls, r.startLong(c, 1, c.LargestCommand())...)
+		calls := r.startLong(c, 2, c.LargestCommand())
+		for range 40 {
+			calls = append(calls, r.startLong(c, 1, 4000)...)
 			calls = append(calls, r.startLong(c, 2, 100)...)
 		}
 		queries := []*Call{echo(c, Query, 10_000)}
