@@ -146,10 +146,10 @@ func TestPathWithoutLongFrames(t *testing.T) {
 		}
 		queries := []*Call{echo(c, Query, 10_000)}
 		for steps := 0; c.Pending(); steps++ {
-			if steps > 3e9/stepNs {
+			if steps > 5e8/stepNs {
 				t.Fatalf("ordered %v: the calls do not end", ordered)
 			}
-			if steps == 4e8/stepNs {
+			if steps == 8e7/stepNs {
 				r.restart(0) // it loses the parts that it has
 			}
 			r.run(1)

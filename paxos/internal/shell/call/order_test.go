@@ -105,6 +105,22 @@ func TestLateAnswersToAGapCostNothing(t *testing.T) {
 	}
 }
 
+// In an overload nearly every call is declined once. If none of them were measured, the timeout
+// would stay as long as the longest wait has made it.
+func TestDeclinedCallsAreMeasured(t *testing.T) {
+	r, c := newStream(t)
+	l := &c.lanes[Command]
+	l.latency = probeNs
+	r.takes = func(Turn) bool { return false }
+	calls := r.offer(c, 100)
+	r.run(10)
+	r.takes = nil
+	r.checkOrder(t, calls)
+	if l.latency > probeNs/10 {
+		t.Errorf("after 100 quick answers the latency counts as %d ns", l.latency)
+	}
+}
+
 // The window shrinks with each gap, so a path that loses much does not carry mostly repetitions.
 func TestGapsShrinkTheWindow(t *testing.T) {
 	r, c := newStream(t)
