@@ -121,6 +121,23 @@ func TestDeclinedCallsAreMeasured(t *testing.T) {
 	}
 }
 
+// After an overload the timeout is long. A call that the replicas have passed does not wait for it,
+// even if its repetition is lost too.
+func TestPassedCallNeedsNoLongTimeout(t *testing.T) {
+	for _, outbound := range []bool{false, true} {
+		r, c := newStream(t)
+		c.lanes[Command].latency = 1000 * probeNs
+		calls, began := r.offer(c, 15), r.now
+		r.loseFirst(t, outbound)
+		r.run(2)
+		r.flying = nil
+		r.checkOrder(t, calls)
+		if r.now-began > 2*probeNs {
+			t.Errorf("outbound %v: two losses cost %d ns", outbound, r.now-began)
+		}
+	}
+}
+
 // The window shrinks with each gap, so a path that loses much does not carry mostly repetitions.
 func TestGapsShrinkTheWindow(t *testing.T) {
 	r, c := newStream(t)
