@@ -350,7 +350,10 @@ func (o *ordinary) onStep(v *place, s *node.Stepped) {
 		}
 		if slices.ContainsFunc(s.Out.Now, isVote) || slices.ContainsFunc(s.Out.After, isVote) {
 			o.noteJoinEpoch(v)
-			o.checkNoCopy(v, "votes")
+			repeatsOwnVotes := len(s.Out.Log) == 0 && o.model.IsRetired(v.directory)
+			if !repeatsOwnVotes {
+				o.checkNoCopy(v, "votes")
+			}
 			o.model.Voted(v.process)
 		} else if len(s.Out.Log) > 0 && slices.ContainsFunc(s.Out.After, isHeard) {
 			o.noteJoinEpoch(v)

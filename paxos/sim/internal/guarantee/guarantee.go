@@ -187,6 +187,10 @@ func (m *Model) IsValid(d *Directory) bool {
 	return m.isComplete(d) && slices.Contains(m.voters, d.Voter)
 }
 
+// IsRetired reports whether a directory alone holds all votes of a voter that has been replaced.
+// It is no copy: nobody else has voted under its join epoch.
+func (m *Model) IsRetired(d *Directory) bool { return m.isComplete(d) && !m.IsValid(d) }
+
 // isComplete reports whether a directory holds all votes of its join epoch, which may have ended.
 func (m *Model) isComplete(d *Directory) bool {
 	return d != nil && d.JoinEpoch != 0 && !d.Apart && !d.twin && d.vote == m.newest[d.Voter]
