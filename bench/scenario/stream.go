@@ -18,11 +18,11 @@ func streams() *Scenario {
 		Name: "stream", Title: "what a service of the library gets, beside etcd/raft",
 		x: "outstanding", layouts: true,
 		Short: "What a service of the library gets from a stream",
-		Long: `Three replicas with a key run a state machine that numbers its commands. A sender keeps
-commands of 64 to 4,096 bytes in flight: through a replica.Stream that a loop polls, and through
-Client.Start from one goroutine. In turn with them, wirepaxos client loads three plain replicas,
-and etcd/raft runs with TLS, all on the same links. Each is measured with storage memory and with
-storage wal. A second table holds the stream against the aims.
+		Long: `Three replicas with a key run a state machine that numbers its commands. A sender
+keeps commands of 64 to 4,096 bytes in flight: through a replica.Stream that a loop polls, and
+through Client.Start from one goroutine. In turn with them, wirepaxos client loads three plain
+replicas, and etcd/raft runs with TLS, all on the same links. Each is measured with storage memory
+and with storage wal. A second table holds the stream against the aims.
 
 etcd/raft needs the program wirepaxos-peers beside this one: "make peers" builds it.
 --state-dir names the disk. A directory in memory is refused.`,
@@ -159,7 +159,7 @@ func (y *serviceSystem) load(ctx context.Context, p *point) (_ *bench.Point, err
 	return one, nil
 }
 
-// streamAims compares each stream with wirepaxos client and etcd/raft under its load.
+// streamAims compares each stream with the other senders and with etcd/raft under its load.
 func streamAims(s *bench.Scenario) []bench.Aim {
 	l := storeAimList{run: s}
 	for _, storage := range streamStorages {
@@ -180,7 +180,7 @@ func (l streamLoad) addAims(list *storeAimList, transport string, storage cluste
 		l.outstanding)
 	if l.outstanding == 1 {
 		median := func(r *bench.Run) float64 { return r.LatencyUs.P50 }
-		list.atMost(1.1, list.ratio(stream, client, median), what+"median / wirepaxos client")
+		list.atMost(1, list.ratio(stream, client, median), what+"median / wirepaxos client")
 		list.atMost(1, list.ratio(stream, etcd, median), what+"median / etcd/raft")
 		return
 	}
@@ -190,4 +190,7 @@ func (l streamLoad) addAims(list *storeAimList, transport string, storage cluste
 	}
 	list.faster(0.9, stream, client, what+"values/s / wirepaxos client")
 	list.faster(aim, stream, etcd, what+"values/s / etcd/raft")
+	if l.size == defaultStreamSize {
+		list.faster(3, stream, prefix+string(rig.SenderStart), what+"values/s / Client.Start")
+	}
 }

@@ -12,8 +12,9 @@ func TestBenchStream(t *testing.T) {
 	tier.System(t)
 	t.Parallel()
 	dir := dirOnDisk(t)
+	const points = "udp-memory-o64|wal-o1-stream|memory-4096b-o64-(stream|client)"
 	s, stdout := benched(t, append([]string{"stream", "--transport", "udp", "--rounds", "1",
-		"--state-dir", dir, "--points", "udp-memory-o64|wal-o1-stream|memory-4096b-o64-(stream|client)"}, brief...)...)
+		"--state-dir", dir, "--points", points}, brief...)...)
 	var names []string
 	for _, p := range s.Scenarios[0].Points {
 		names = append(names, p.Name)
@@ -23,7 +24,7 @@ func TestBenchStream(t *testing.T) {
 	}
 	want := []string{"udp-memory-o64-client", "udp-memory-o64-stream", "udp-memory-o64-start",
 		"udp-memory-4096b-o64-client", "udp-memory-4096b-o64-stream", "udp-wal-o1-stream"}
-	if !slices.Equal(names, want) || len(s.Scenarios[0].Aims) != 2 {
-		t.Errorf("points %q, want %q and two aims\n%s", names, want, stdout)
+	if !slices.Equal(names, want) || len(s.Scenarios[0].Aims) != 3 {
+		t.Errorf("points %q, want %q and three aims\n%s", names, want, stdout)
 	}
 }
