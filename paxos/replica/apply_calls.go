@@ -57,8 +57,12 @@ func (a *applier) isShortCallOfPart(r call.Record) bool {
 	if a.share.short == nil || data[0] != kindPart || !table.IsNew(table.Head(), r) {
 		return false
 	}
-	isOrphaned := table.Head().Round != 0 && !a.parts.continues(data)
-	return !isOrphaned && a.isShortPart(data)
+	return !a.isOrphaned(data) && a.isShortPart(data)
+}
+
+// isOrphaned reports whether a part belongs to a stream, and the parts before it are gone.
+func (a *applier) isOrphaned(part []byte) bool {
+	return a.callers.table.Head().Round != 0 && !a.parts.continues(part)
 }
 
 // applyCall applies a call of the present value. answers says that this replica sends its result.
@@ -82,7 +86,7 @@ func (a *applier) applyCall(r call.Record, answers bool) {
 
 func (a *applier) executeCall(value []byte) (call.Status, []byte) {
 	a.enter()
-	if value[0] == kindPart && a.callers.table.Head().Round != 0 && !a.parts.continues(value) {
+	if value[0] == kindPart && a.isOrphaned(value) {
 		return call.Orphaned, nil
 	}
 	a.parts.values++

@@ -15,8 +15,8 @@ const (
 
 	// maxShort is the length of the longest result that fits a packet.
 	maxShort = MaxValue - answerHeader
-	// MaxDirect is the length of the longest result that fits a frame.
-	MaxDirect = MaxLongValue - answerHeader
+	// maxDirect is the length of the longest result that fits a frame.
+	maxDirect = MaxLongValue - answerHeader
 
 	// minStored is the length from which a congested caller gets a result within its window.
 	minStored = 256
@@ -144,7 +144,7 @@ func (s *Store) Offer(a *Answer) {
 
 // keeps reports whether the applier stores a result. Otherwise the Server decides.
 func (s *Store) keeps(result []byte) bool {
-	return len(result) > maxShort && (len(result) > MaxDirect || s.Crowded())
+	return len(result) > maxShort && (len(result) > maxDirect || s.Crowded())
 }
 
 func (s *Store) offer(a *Answer, result []byte) {
