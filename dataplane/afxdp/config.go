@@ -179,7 +179,7 @@ type Config struct {
 	BusyRetry time.Duration // 10 s if 0; negative: try once
 	LinkWait  time.Duration // 10 s if 0; negative: do not wait
 
-	// Cancel ends the retries of Open once it is closed. It may be nil.
+	// Cancel ends the retries and waits of Open once it is closed. It may be nil.
 	Cancel <-chan struct{} `json:"-"`
 }
 

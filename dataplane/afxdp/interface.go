@@ -8,6 +8,8 @@ import (
 
 	"github.com/cilium/ebpf"
 	"github.com/vishvananda/netlink"
+
+	"wirepaxos/internal/wait"
 )
 
 // Program is the XDP program on an interface.
@@ -54,8 +56,10 @@ func ProgramOn(index int, pins string) (*Program, error) {
 
 // WaitForLink waits until an interface has its carrier, and reports whether it has. Attaching a
 // program and binding in zero-copy mode make some drivers reset the link, for seconds. report gets
-// a line every two seconds and one at the end, and none if the link never went down.
-func WaitForLink(index int, timeout time.Duration, report func(line string)) (back bool) {
+// a line every two seconds and one at the end, and none if the link never went down. The wait ends
+// once cancel is closed, which may be nil.
+func WaitForLink(index int, timeout time.Duration, cancel <-chan struct{},
+	report func(line string)) (back bool) {
 	const pause, interval = 10 * time.Millisecond, 2 * time.Second
 	start, last, reset := time.Now(), time.Now(), false
 	for ; ; time.Sleep(pause) {
@@ -69,6 +73,8 @@ func WaitForLink(index int, timeout time.Duration, report func(line string)) (ba
 				report(fmt.Sprintf("the driver reset the link, which is back after %v", downtime))
 			}
 			return true
+		case wait.Poll(cancel):
+			return false
 		case downtime >= timeout:
 			report(fmt.Sprintf("the driver reset the link, which is not back after %v", downtime))
 			return false

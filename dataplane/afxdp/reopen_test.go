@@ -356,6 +356,18 @@ func runLoops(t *testing.T, idle dataplane.IdleKind, tasks ...*echoTask) (stop f
 	return stop
 }
 
+func TestCancelEndsTheWaitForALink(t *testing.T) {
+	newNet(t, 1)
+	must(t, netlink.LinkSetDown(byName(t, nameB)))
+	eventually(t, "no carrier", func() bool { return !hasCarrier(byName(t, nameA)) })
+	ended := make(chan struct{})
+	close(ended)
+	report := func(line string) { t.Fatalf("it waits: %s", line) }
+	if WaitForLink(byName(t, nameA).Attrs().Index, 24*time.Hour, ended, report) {
+		t.Error("the link counts as back")
+	}
+}
+
 // Open waits for a link that the driver resets meanwhile, but not for one that was down before.
 func TestOpeningResetsTheLink(t *testing.T) {
 	newNet(t, 1)

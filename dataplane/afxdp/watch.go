@@ -77,14 +77,16 @@ const (
 // attend waits for the link of a port that was just opened and starts its watcher. If it fails it
 // closes the port.
 func (p *Port) attend(config Config) *Error {
+	cancel := config.Cancel
 	config.Cancel = nil // it concerns only Open
 	c, err := config.withDefaults()
 	if err == nil {
 		p.watch = &watch{port: p, config: c, memory: p.umem, index: p.nic.index, netns: -1,
 			needs: p.mtu + p.headerLen - p.link.LinkLen(), done: make(chan struct{}),
 			program: p.steering, health: Health{State: LinkUp, MTU: p.nic.mtu}}
+		report := func(line string) { p.watch.tell("%s", line) }
 		late := p.nic.carrier && c.LinkWait >= 0 &&
-			!WaitForLink(p.nic.index, c.LinkWait, func(line string) { p.watch.tell("%s", line) })
+			!WaitForLink(p.nic.index, c.LinkWait, cancel, report)
 		p.watch.since = dataplane.Now()
 		if late { // the watcher reports the link's return, even if it never sees it down
 			p.watch.update(LinkNoCarrier, p.nic.mtu)

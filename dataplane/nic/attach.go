@@ -122,7 +122,7 @@ func (o *Options) attach(l netlink.Link, replace *afxdp.Program, folder string, 
 	}
 	hadLink := l.Attrs().RawFlags&unix.IFF_RUNNING != 0
 	report := func(line string) { o.Logf("%s: %s", name, line) }
-	if hadLink && !afxdp.WaitForLink(index, linkTimeout, report) {
+	if hadLink && !afxdp.WaitForLink(index, linkTimeout, nil, report) {
 		return fmt.Errorf("%s: %w: the program is attached and pinned, but the link is not back: "+
 			"look at the cable and at `ip link show dev %s`", name, ErrPartly, name)
 	}
