@@ -114,6 +114,7 @@ func (f *flow) step() {
 		p := &r.parts[r.index]
 		p.flying = false
 		p.wasLost = true
+		c.undo.owed = 0
 		c.noteLoss()
 		f.link.Lost(c.now, p.sentAt, r.frameBytes())
 		f.sent, f.lost = f.sent[1:], append(f.lost, r)

@@ -78,7 +78,7 @@ func TestOffloadOutlastsALoss(t *testing.T) {
 	r.blocked = 0
 	r.check(t, call)
 	r.run(2 * probeNs / stepNs)
-	if r.caller.lossyUntil == 0 || r.pauses > 0 {
-		t.Errorf("lossy until %d, and %d pauses", r.caller.lossyUntil, r.pauses)
+	if r.caller.lengths.lostAt == 0 || r.pauses > 0 {
+		t.Errorf("a loss at %d, and %d pauses", r.caller.lengths.lostAt, r.pauses)
 	}
 }
