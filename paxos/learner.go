@@ -83,7 +83,8 @@ type Delivery struct {
 	Node       NodeID // of the client
 	Time       Time   // the replicated clock, the same on every learner, in whole Ticks
 	Data       []byte
-	Level      Level // the feature level at which to apply it
+	Level      Level  // the feature level at which to apply it
+	Run        uint64 // see Learner.Run
 }
 
 // Learner is one learner of a group. It delivers the chosen instances in order.

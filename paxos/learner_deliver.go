@@ -74,6 +74,9 @@ func (l *Learner) deliverBatch(i Instance, batch []byte, out *Outbox) {
 	} else if to, ok := wire.LevelIn(batch); ok {
 		l.raiseLevel(to, i, out)
 		return
+	} else if run, ok := wire.RunIn(batch); ok {
+		l.beginRun(run)
+		return
 	}
 	if len(batch) == 0 {
 		l.Counters.Noops++
@@ -125,6 +128,14 @@ func (l *Learner) timeSessions() {
 func (l *Learner) beginCluster() {
 	l.time.Begin()
 	l.history.BeginCluster()
+	l.beginRun(0)
+}
+
+// beginRun applies the mark of a run.
+func (l *Learner) beginRun(run uint64) {
+	if l.group.Durable && l.Level().Library >= wire.LevelRuns {
+		l.run = run
+	}
 }
 
 // apply applies a chosen value and answers its client. It reports whether the value was delivered.
@@ -151,6 +162,7 @@ func (l *Learner) apply(v *Value, i Instance, out *Outbox) bool {
 		d.Position = l.history.Count()
 		d.Time = l.time.Now
 		d.Level = l.Level()
+		d.Run = l.Run()
 		d.Client = v.Client
 		d.Sequence = v.Sequence
 		d.Node = v.Node
@@ -194,10 +206,18 @@ func (l *Learner) applySession(v *Value, i Instance, out *Outbox) {
 	wire.SetOpenToken(m, a.Token)
 }
 
-// Run tells the runs of a cluster in memory apart, which all have the same cluster id. It is the
-// random token of the first session, so it is known before the first value. It is 0 with storage
-// "wal", and after a snapshot from release 0.10.0 or earlier.
-func (l *Learner) Run() uint64 { return l.run }
+// Run tells the runs of a cluster apart, which all have the same cluster id. One begins when all
+// nodes have been down.
+//
+// In memory it is the random token of the first session, so it is known before the first value,
+// except after a snapshot from release 0.10.0 or earlier. With storage "wal" it is that of the last
+// mark in this cluster's log, or 0.
+func (l *Learner) Run() uint64 {
+	if l.group.Durable && l.window.Next() <= l.group.First {
+		return 0
+	}
+	return l.run
+}
 
 // HasService reports whether the log is that of replicas with a state machine. They apply only
 // their own values.

@@ -13,6 +13,7 @@ import (
 	"wirepaxos/paxos/internal/core/pool"
 	"wirepaxos/paxos/internal/core/reconfig"
 	"wirepaxos/paxos/internal/core/ring"
+	"wirepaxos/paxos/internal/core/runs"
 	"wirepaxos/paxos/internal/core/tracker"
 	"wirepaxos/paxos/internal/core/window"
 	"wirepaxos/paxos/internal/core/wire"
@@ -55,6 +56,7 @@ type ProposerConfig struct {
 	DropSlow      bool // evict such a learner until it has caught up
 	MaxLag        int  // log bytes at which a slow learner is evicted earlier; 0: never
 	Seed          uint64
+	MarksRuns     bool    // the log outlasts a restart of all: see Delivery.Run
 	Confined      NodeSet // clients that may use only sessions that they opened
 
 	// Distance is that of the learners. With 0 the proposer does not notice during a membership
@@ -120,6 +122,7 @@ type Proposer struct {
 	change     reconfig.Planner    // changes of the membership and the roster
 	levels     tracker.Levels      // the learners' feature levels
 	clock      logclock.Leader
+	run        runs.Marker
 	learner    *Learner // on the same loop; nil: the node has none
 
 	Counters ProposerCounters
@@ -184,6 +187,7 @@ func NewProposer(cfg ProposerConfig, now Time) *Proposer {
 	p.heartbeats = election.NewHeartbeats(&p.election, &p.acceptors)
 	p.change = reconfig.New(g, w, &p.acceptors, &p.learners, &p.heartbeats)
 	p.levels = tracker.NewLevels(cfg.Members.Learners, cfg.MissingAfter)
+	p.run = runs.NewMarker(cfg.Seed, cfg.MarksRuns)
 	p.clients = clients{
 		queue: intake.NewQueue(cfg.Memory.Bytes(cfg.QueueBytes)),
 		submits: ring.NewReassemblerIn(cfg.Memory, wire.MinPeerMTU(cfg.MTU, cfg.MaxValue),

@@ -55,6 +55,7 @@ func (p *Proposer) onHeartbeat(now Time, m *Message, out *Outbox) {
 	}
 	p.election.HearLeader(now, m, out)
 	p.acceptors.HearLeader()
+	p.run.Hear(m.Flags)
 	p.recovery.Doubt.Missing = 0 // that proposer has found its quorum
 	p.recovery.Witness.SeeLeader(&p.group, now, b, m.High, m.Flags&wire.FlagTail == 0)
 	p.setLow(p.lowIn(m))
@@ -74,6 +75,7 @@ func (p *Proposer) sendHeartbeats(now Time, out *Outbox) {
 	mark, busy := p.activity()
 	p.heartbeats.Schedule(now, mark, busy)
 	flags := p.heartbeats.AnnouncePause(now, p.isIdle(now)) | p.recovery.RestartFlag()
+	flags |= p.run.Flag()
 	p.recovery.Witness.SeeLeader(&p.group, now, w.Ballot(), w.Next(), true)
 	var told NodeSet
 	for _, role := range [...][]NodeID{p.group.Proposers, p.learners.Leases.Live(),

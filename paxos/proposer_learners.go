@@ -187,5 +187,6 @@ func (p *Proposer) tickLevel(now Time, out *Outbox) {
 	wire.PutLevelBatch(batch[:], wire.MaxLevel(r.InForce, next))
 	if p.proposeOwn(now, batch[:], out) {
 		p.raisedAt = p.window.Next()
+		p.run.NoteRaise(next)
 	}
 }

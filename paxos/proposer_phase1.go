@@ -110,6 +110,7 @@ func (p *Proposer) tryLead(now Time, out *Outbox) {
 	p.bottleneck.Lead(now)
 	p.learners.Lead(now)
 	p.levels.Lead(now)
+	p.run.Lead(p.window.Ballot())
 	outbox.Emit(out, Event{Kind: EventLeading, Ballot: p.window.Ballot(),
 		Instance: p.window.Next()})
 }
@@ -136,7 +137,7 @@ func (p *Proposer) recoverMore(now Time, out *Outbox) {
 	for p.recovery.HasMore() && p.followers.Budget > 0 && len(out.Now) < cap(out.Now)/2 {
 		if s := p.window.Reported(p.recovery.Next); s != nil {
 			p.recovery.BeginFetch(now, s, out)
-		} else if !p.propose(now, p.recovery.Next, nil, out) {
+		} else if !p.propose(now, p.recovery.Next, p.run.Batch(), out) {
 			return
 		} else {
 			p.Counters.Noops++

@@ -19,10 +19,17 @@ const bytesPerNoop = 128
 func (p *Proposer) proposeQueued(now Time, out *Outbox) {
 	w := &p.window
 	p.clock.Tick(now)
-	for (!p.clients.queue.Empty() || w.Next() < p.group.Membership.From) && p.canPropose(out) {
+	for p.hasProposal() && p.canPropose(out) {
 		holds := p.holdsValues()
 		if holds && w.Next() >= p.group.Membership.From {
 			return
+		}
+		if p.owesMark() && w.Next() >= p.group.Membership.From {
+			if !p.propose(now, w.Next(), p.run.Batch(), out) {
+				return
+			}
+			p.run.NoteProposed(w.Next()-1, p.levels.InForce)
+			continue
 		}
 		if holds || p.clients.queue.Empty() || w.Next() < p.padUntil {
 			if !p.propose(now, w.Next(), nil, out) {
@@ -49,6 +56,13 @@ func (p *Proposer) proposeQueued(now Time, out *Outbox) {
 		p.padUntil = min(i+1+Instance(len(value)/bytesPerNoop), p.group.Membership.From)
 	}
 }
+
+func (p *Proposer) hasProposal() bool {
+	return !p.clients.queue.Empty() || p.window.Next() < p.group.Membership.From || p.owesMark()
+}
+
+// owesMark reports whether the mark of a new run must precede the next value.
+func (p *Proposer) owesMark() bool { return p.run.IsDue(p.levels.InForce, p.group.Membership.From) }
 
 // proposeOwn proposes a membership change or a feature-level upgrade, and reports whether it
 // fitted. If not, the leader retries in each step, ahead of client values.
@@ -108,6 +122,7 @@ func (p *Proposer) onAccepted(now Time, m *Message, out *Outbox) {
 			if s := w.Proposed(i); s != nil && w.Vote(now, s, k, p.group.Quorum(i), last) {
 				p.followers.ResetProbes(now)
 				p.clock.NoteChosen(i)
+				p.run.NoteChosen(i)
 				p.Counters.Chosen++
 			}
 		}

@@ -35,15 +35,15 @@ func newSim() *cobra.Command {
 		Use:   "sim",
 		Short: "Simulate clusters under faults and check safety and liveness",
 		Long: `Simulates whole clusters in virtual time: the code of production on a simulated network,
-with simulated clocks and disks. Faults happen for a second or a few; then the cluster must
-serve every client again and bring all learners to the same state.
+with simulated clocks and disks. After some seconds of faults the cluster must
+serve every client again, and bring all learners to the same state.
 
 A seed always gives the same run, to the byte. For a seed that fails, the command that
 replays it is printed, and the exit status is 1.` + usage.More +
 			`Independent checkers see every step. They check agreement, order, exactly-once
 delivery, acknowledged values, ballots, promises, trimming and linearizability. The profiles
-"ordinary" and "copies" compose small steps, and check docs/guarantees.md. They shrink a
-history that fails, and print its steps. In --trace, a step is a line with "==".
+"ordinary" and "copies" check docs/guarantees.md, and shrink a history that fails. In --trace,
+a step of theirs is a line with "==".
 
 Profiles:` + profiles.String(),
 		Example: `  wirepaxos sim --seeds 2000 --profile chaos

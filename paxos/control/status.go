@@ -50,6 +50,9 @@ type Status struct {
 	// Callers counts the remote clients (replica.Dial) of the last minute, by their line of Keys.
 	Callers map[string]int `json:"callers,omitempty"`
 
+	// Events is nil unless the process is a replica that keeps events.
+	Events *EventsStatus `json:"events,omitempty"`
+
 	// LogLinesDropped counts the lines that the process's log did not take, since it was closed,
 	// full or too slow.
 	LogLinesDropped uint64 `json:"log_lines_dropped"`

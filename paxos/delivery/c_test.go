@@ -101,6 +101,28 @@ func TestHeaderReads(t *testing.T) {
 	readInC(t)
 }
 
+func TestHeaderProvesItsPast(t *testing.T) {
+	tier.System(t)
+	program, a := compileReader(t, "gcc", "-std=c11"), newArchived(t)
+	a.beginRun(1, 0)
+	a.beginRun(2, 10)
+	a.emit(0, 20)
+	expect := func(run, position uint64, want string) {
+		t.Helper()
+		out, err := exec.Command(program, filepath.Join(a.shm, "wirepaxos-log-test"), "expect",
+			fmt.Sprint(HistoryOf(a.file, run)), fmt.Sprint(position)).CombinedOutput()
+		if err != nil || string(out) != want {
+			t.Errorf("run %d at %d: %q, want %q: %v", run, position, out, want, err)
+		}
+	}
+	expect(3, 5, fmt.Sprintf("0 5 %d\n", HistoryOf(a.file, 3)))
+	a.SetCatchingUp(false)
+	expect(3, 5, fmt.Sprintf("4 5 %d\n", HistoryOf(a.file, 3)))
+	expect(1, 11, fmt.Sprintf("4 11 %d\n", HistoryOf(a.file, 1)))
+	expect(1, 10, fmt.Sprintf("0 20 %d\n", HistoryOf(a.file, 2)))
+	expect(0, 15, fmt.Sprintf("0 20 %d\n", HistoryOf(a.file, 2)))
+}
+
 func TestHeaderReadsEvents(t *testing.T) {
 	tier.System(t)
 	program := compileReader(t, "gcc", "-std=c11")
@@ -108,10 +130,10 @@ func TestHeaderReadsEvents(t *testing.T) {
 	f.Storage = cluster.StorageWAL
 	e := publishEvents(t, f, dir)
 	defer e.Close()
-	e.Append(7, 0, []byte("fill"))
+	e.Append(e.Runs(), 7, 0, []byte("fill"))
 	cmd := exec.Command(program, filepath.Join(dir, "wirepaxos-log-test"), "events")
 	out, err := cmd.CombinedOutput()
-	if err != nil || string(out) != fmt.Sprintf("7-%d fill\n", e.History()) {
+	if err != nil || string(out) != fmt.Sprintf("7-%d fill\n", e.Runs().Base) {
 		t.Errorf("%q, %v", out, err)
 	}
 }

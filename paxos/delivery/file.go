@@ -49,6 +49,24 @@ func openFile(path string, flags int) (*file, error) {
 	return &file{path: path, fd: fd}, nil
 }
 
+// checkOwner refuses a file that another user may have planted: anybody can write in /dev/shm.
+func (f *file) checkOwner(trusts func(owner, user int) bool) error {
+	var st unix.Stat_t
+	if err := unix.Fstat(f.fd, &st); err != nil {
+		return f.errorf("%w", err)
+	}
+	if user := os.Geteuid(); !trusts(int(st.Uid), user) {
+		return f.errorf("it belongs to user %d, and this is user %d: run as that user, remove "+
+			"the file, or choose another name", st.Uid, user)
+	}
+	return nil
+}
+
+func trustedByLearner(owner, user int) bool { return owner == user }
+
+// trustedByReader lets root read the log of any learner, and anybody that of root.
+func trustedByReader(owner, user int) bool { return owner == user || owner == 0 || user == 0 }
+
 // lock tries to lock a byte, and reports whether it succeeded.
 func (f *file) lock(at int) bool {
 	return unix.FcntlFlock(uintptr(f.fd), unix.F_OFD_SETLK,
@@ -106,33 +124,37 @@ func (f *file) hasEnded() bool {
 
 // holdFile opens the log's file for the learner and locks it. A log of the same layout that a
 // killed learner has left is used again. Any other is replaced, and its readers are told.
-func holdFile(path string, want layout) (f *file, found bool, err error) {
+func holdFile(path string, want layout) (f *file, err error) {
 	for range 100 { // the file may be removed between open and lock, again and again
 		f, err = openFile(path, unix.O_CREAT)
 		if err != nil {
-			return nil, false, fmt.Errorf("ring %s: %w: choose another name", path, err)
+			return nil, fmt.Errorf("ring %s: %w: choose another name", path, err)
+		}
+		if err := f.checkOwner(trustedByLearner); err != nil {
+			unix.Close(f.fd)
+			return nil, err
 		}
 		if !f.lock(0) {
 			unix.Close(f.fd)
-			return nil, false, f.errorf("another learner writes it: choose another name")
+			return nil, f.errorf("another learner writes it: choose another name")
 		}
 		var st unix.Stat_t
 		if unix.Fstat(f.fd, &st) == nil && sys.IsAt(f.fd, path) {
 			if st.Size == 0 {
-				return f, false, f.make(want)
+				return f, f.make(want)
 			}
 			if err = f.read(); err == nil && f.layout == want && !f.hasEnded() {
-				return f, true, nil
+				return f, nil
 			}
 			if errors.Is(err, errNoLog) && st.Size != int64(want.size()) {
 				unix.Close(f.fd) // it is not ours to remove
-				return nil, false, err
+				return nil, err
 			}
 			f.end()
 		}
 		unix.Close(f.fd)
 	}
-	return nil, false, fmt.Errorf("ring %s: the file is removed again and again: is another "+
+	return nil, fmt.Errorf("ring %s: the file is removed again and again: is another "+
 		"program cleaning up the directory?", path)
 }
 

@@ -7,11 +7,11 @@ import (
 	"wirepaxos/paxos/cluster"
 )
 
-// A disaster recovery gives positions out again, and so does each new run of a cluster in memory.
-// So a position has a meaning only in its history. LAYOUT.md, "Histories".
+// A disaster recovery gives positions out again, and so do a restore of all nodes and each new run
+// of a cluster in memory. So a position has a meaning only in its history. LAYOUT.md, "Histories".
 
-// ErrOtherHistory says that a position was given out by another cluster, or by another run of a
-// cluster in memory.
+// ErrOtherHistory says that a position was given out by another cluster, by another run of a
+// cluster in memory, or before a restore that has lost it.
 var ErrOtherHistory = errors.New("the position is of another cluster or run: start over")
 
 // MinHistory is below the id of any history. Ids have 53 bits, so they are exact as JSON numbers.
@@ -30,20 +30,24 @@ func HistoryOf(f *cluster.File, run uint64) uint64 {
 
 func isDurable(f *cluster.File) bool { return f.Storage == cluster.StorageWAL }
 
-// Differ reports whether two histories are known, and not the same.
-func Differ(a, b uint64) bool { return a != b && a != 0 && b != 0 }
+// History returns the id of the history of the log's latest value, which proves all earlier
+// positions too. It changes whenever all nodes have been down, so get it anew for each position
+// that you store, or take Value.History. It is 0 until a cluster in memory has delivered a value,
+// and for a learner of release 0.10.0 or earlier.
+func (l *Log) History() uint64 {
+	_, next := l.Bounds()
+	return l.HistoryBefore(next)
+}
 
-// History returns the id of the history that the log's positions count in. It is the same on all
-// learners, and changes with a disaster recovery and with each run of a cluster in memory. Store it
-// with a position. It is 0 until a cluster in memory has delivered a value, and for a learner of
-// release 0.10.0 or earlier.
-func (l *Log) History() uint64 { return l.history.Load() }
+// HistoryBefore returns the history that proves the positions below an end.
+func (l *Log) HistoryBefore(end uint64) uint64 { return l.cache.of(&l.view).Before(end) }
 
-// Expect makes Read return ErrOtherHistory if the log has another history. With 0 it takes any.
-// Call it before the log is shared.
-func (l *Log) Expect(history uint64) { l.expected = history }
-
-func (l *Log) isUnexpected() bool { return l.expected != 0 && Differ(l.expected, l.History()) }
+// Expect says that the position of the next Read is of a history. Read returns ErrOtherHistory
+// unless the log continues that. With 0 it takes any. Call it before the log is shared.
+func (l *Log) Expect(history uint64) {
+	l.proof.end.Store(0)
+	l.proof.history.Store(history)
+}
 
 // name publishes the log's history. It must precede the first value.
 func (o *output) name(history uint64) {

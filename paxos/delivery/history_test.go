@@ -47,7 +47,7 @@ func TestNewRunHasAnotherHistory(t *testing.T) {
 	if err = errors.Join(err, l.Read(at, &v)); err != nil || string(v.Data) != "new" {
 		t.Errorf("position %d has %q: %v", at, v.Data, err)
 	}
-	if !Differ(old.History(), l.History()) {
+	if old.History() == l.History() {
 		t.Fatalf("the histories are %d and %d", old.History(), l.History())
 	}
 	if err = reopened.Wait(t.Context(), 1); err != nil || reopened.Read(1, &v) != ErrOtherHistory {
@@ -115,7 +115,8 @@ func (idleSource) Deadline() paxos.Time             { return wire.Never }
 
 func publishEvents(t *testing.T, f *cluster.File, dir string) *EventWriter {
 	t.Helper()
-	e, err := PublishEvents(Config{Name: "test", Dir: dir, Bytes: minBytes}, f, func(string) {})
+	e, err := PublishEvents(Config{Name: "test", Dir: dir, Bytes: minBytes}, f, Directory{},
+		func(string) {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +131,7 @@ func TestLogOfEventsIsContinued(t *testing.T) {
 		oldest, next uint64
 	}{
 		"restart":      {func(*cluster.File, *EventWriter) {}, "a", 0, 2},
-		"other events": {func(*cluster.File, *EventWriter) {}, "x", 2, 2},
+		"other events": {func(*cluster.File, *EventWriter) {}, "x", 0, 1},
 		"recovery":     {func(f *cluster.File, _ *EventWriter) { f.Cluster++ }, "a", 0, 1},
 		"reboot": {func(_ *cluster.File, e *EventWriter) { e.writer.memory.word64(atBoot).Add(1) },
 			"a", 0, 1},
@@ -138,19 +139,19 @@ func TestLogOfEventsIsContinued(t *testing.T) {
 		f, dir := cluster.New(), t.TempDir()
 		f.Storage = cluster.StorageWAL
 		e := publishEvents(t, f, dir)
-		e.Append(0, 0, []byte("a"))
-		e.Append(1, 0, []byte("b"))
-		history := e.History()
+		e.Append(e.Runs(), 0, 0, []byte("a"))
+		e.Append(e.Runs(), 1, 0, []byte("b"))
+		history := e.Runs().Base
 		c.between(f, e)
 		if err := e.Close(); err != nil {
 			t.Fatal(err)
 		}
 		e = publishEvents(t, f, dir)
-		e.Append(0, 0, []byte(c.replayed))
+		e.Append(e.Runs(), 0, 0, []byte(c.replayed))
 		oldest, next := e.Bounds()
-		differs := Differ(history, e.History())
+		differs := history != e.Runs().Base
 		if oldest != c.oldest || next != c.next || differs != (name == "recovery") {
-			t.Errorf("%s: the events %d to %d of history %d", name, oldest, next, e.History())
+			t.Errorf("%s: the events %d to %d of history %d", name, oldest, next, e.Runs().Base)
 		}
 		if err := e.Close(); err != nil {
 			t.Error(err)
@@ -163,7 +164,7 @@ func TestPartsOfAnEvent(t *testing.T) {
 	defer e.Close()
 	event := []byte(strings.Repeat("abcdefg", paxos.MaxValueBytes/7))
 	for position := range uint64(6) { // the ring goes round
-		e.Append(position, 0, event)
+		e.Append(e.Runs(), position, 0, event)
 		var got []byte
 		for len(got) < len(event) {
 			part, length, ok := e.Part(position, len(got), 1001)

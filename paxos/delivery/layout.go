@@ -13,24 +13,28 @@ const (
 	headerBytes = 1 << 16 // the largest page of any kernel: the parts are mapped apart
 
 	// The header, which only the learner writes. Each word that changes has its own cache line.
-	atMagic    = 0 // written last, when the rest is there
-	atVersion  = 8
-	atValues   = 12
-	atBytes    = 16
-	atTrays    = 24
-	atCells    = 28
-	atLargest  = 32
-	atGroup    = 36
-	atCluster  = 40
-	atSettings = 48
-	atShared   = 56
-	atEvents   = 64
-	atNext     = 128
-	atOldest   = 256
-	atStarts   = 384
-	atEnded    = 392
-	atHistory  = 400
-	atBoot     = 408
+	atMagic      = 0 // written last, when the rest is there
+	atVersion    = 8
+	atValues     = 12
+	atBytes      = 16
+	atTrays      = 24
+	atCells      = 28
+	atLargest    = 32
+	atGroup      = 36
+	atCluster    = 40
+	atSettings   = 48
+	atShared     = 56
+	atEvents     = 64
+	atNext       = 128
+	atOldest     = 256
+	atStarts     = 384
+	atEnded      = 392
+	atHistory    = 400
+	atBoot       = 408
+	atRevision   = 416
+	atCatchingUp = 424
+	atRuns       = 2048 // two tables
+	runsBytes    = 2048
 
 	entryBytes = 64
 

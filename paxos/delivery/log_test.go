@@ -223,7 +223,7 @@ func TestOtherLogIsReplaced(t *testing.T) {
 	w := newWriter(t, dir, 0)
 	old := mustOpen(t, dir)
 	deliver(w, 0, 3)
-	if _, _, err := holdFile(w.file.path, w.file.layout); err == nil {
+	if _, err := holdFile(w.file.path, w.file.layout); err == nil {
 		t.Error("two learners write one log")
 	}
 	w.die(t)
@@ -255,7 +255,7 @@ func TestStrangersFileIsLeftAlone(t *testing.T) {
 	if err := os.WriteFile(path, []byte("something else"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := holdFile(path, newLayout(minBytes, 0)); !errors.Is(err, errNoLog) {
+	if _, err := holdFile(path, newLayout(minBytes, 0)); !errors.Is(err, errNoLog) {
 		t.Errorf("a learner makes a log of it: %v", err)
 	}
 	if _, err := Open(dir, "test"); !errors.Is(err, errNoLog) {

@@ -92,7 +92,12 @@ func (w *Writer) republish(onLoop func(func())) error {
 	onLoop(func() {
 		other.catchUp(old)
 		other.name(w.history())
+		other.publishRuns(&w.runs)
+		other.setCatchingUp(w.view.catchingUp.Load() != 0)
+		w.mapping.Lock()
 		w.output, other.output = other.output, w.output
+		w.cache.last.Store(nil)
+		w.mapping.Unlock()
 		if w.submissions != nil {
 			w.submissions.attach(w.memory[w.file.layout.shared():], &w.file.layout)
 		}
@@ -103,7 +108,7 @@ func (w *Writer) republish(onLoop func(func())) error {
 		time.Sleep(drainPause)
 		onLoop(func() { open = w.submissions.drain(&other.file.layout, round == drainRounds) })
 	}
-	return other.Close()
+	return other.close(true)
 }
 
 // catchUp copies the values that a log has now, and w lacks.
@@ -111,7 +116,7 @@ func (w *Writer) catchUp(from *Log) {
 	var v Value
 	var lost *LostError
 	for _, end := from.Bounds(); w.next < end; {
-		if errors.As(from.Read(w.next, &v), &lost) {
+		if errors.As(from.read(w.next, &v), &lost) {
 			w.jump(lost.Oldest)
 			continue
 		}

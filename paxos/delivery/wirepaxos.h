@@ -44,6 +44,9 @@ typedef _Atomic uint64_t wirepaxos_u64;
 extern long syscall(long number, ...); /* -std=c11 hides it */
 #endif
 
+/* The header of release 0.11.0 has no wirepaxos_expect. */
+#define WIREPAXOS_HAS_EXPECT 1
+
 /* Where to begin, besides a position. */
 #define WIREPAXOS_OLDEST UINT64_MAX       /* with the oldest value that is there */
 #define WIREPAXOS_NEWEST (UINT64_MAX - 1) /* with the next one that comes */
@@ -53,7 +56,9 @@ enum {
 	WIREPAXOS_NONE,  /* nothing new: ask again, or wait */
 	WIREPAXOS_VALUE, /* v has the next value */
 	WIREPAXOS_LOST,  /* v.lost values were overwritten, or missed by the learner; go on */
-	WIREPAXOS_ENDED  /* the learner has ended: see wirepaxos_history to go on at v.position */
+	WIREPAXOS_ENDED, /* nothing follows here: open the log again, and expect the history */
+	/* Only after wirepaxos_expect: the log does not continue what the reader has. Start over. */
+	WIREPAXOS_OTHER_HISTORY
 };
 
 /* What wirepaxos_submit returns. */
@@ -85,6 +90,8 @@ typedef struct wirepaxos {
 	int file;
 	char *tray; /* NULL: nothing was submitted yet */
 	uint64_t *data;
+	uint64_t history, proved; /* it has the positions below proved in that history; 0: in any */
+	int expects;
 } wirepaxos;
 
 /* The rest is for this header. */
@@ -189,6 +196,8 @@ static inline int wirepaxos_map(wirepaxos *log)
 	char *form;
 	if (fstat(log->file, &st) != 0)
 		return errno;
+	if (st.st_uid != geteuid() && st.st_uid != 0 && geteuid() != 0)
+		return EACCES; /* anybody can plant a file in /dev/shm */
 	if (st.st_size < (off_t)WIREPAXOS_HEADER)
 		return st.st_size == 0 ? ENOENT : EPROTO;
 	part = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, log->file, 0);
@@ -216,6 +225,51 @@ static inline int wirepaxos_map(wirepaxos *log)
 		return errno;
 	log->shared = (char *)part;
 	return 0;
+}
+
+/* Returns a number that changes with the table of runs, and when the learner has caught up. */
+static inline uint64_t wirepaxos_revision(wirepaxos *log)
+{
+	return 2 * wirepaxos_get64(log->memory + 416) + wirepaxos_get32(log->memory + 424);
+}
+
+/* Returns the table of a revision: the number of runs, then each one's history and first position. */
+static inline char *wirepaxos_runs(wirepaxos *log, uint64_t revision, uint64_t *count)
+{
+	char *table = log->memory + 2048 + revision / 2 % 2 * 2048;
+	*count = wirepaxos_get64(table);
+	if (*count > 64)
+		*count = 64;
+	return table + 8;
+}
+
+/* Returns the history that proves the positions below an end. */
+static inline uint64_t wirepaxos_history_before(wirepaxos *log, uint64_t revision, uint64_t end)
+{
+	uint64_t count;
+	char *runs = wirepaxos_runs(log, revision, &count);
+	while (count-- > 0)
+		if (wirepaxos_get64(runs + 16 * count + 8) < end)
+			return wirepaxos_get64(runs + 16 * count);
+	return wirepaxos_get64(log->memory + 400);
+}
+
+/*
+ * Returns WIREPAXOS_VALUE if the log continues what the reader has, WIREPAXOS_OTHER_HISTORY if not,
+ * and WIREPAXOS_NONE if that is not known yet.
+ */
+static inline int wirepaxos_judge(wirepaxos *log, uint64_t revision)
+{
+	uint64_t count, end = UINT64_MAX, base = wirepaxos_get64(log->memory + 400);
+	char *runs = wirepaxos_runs(log, revision, &count);
+	if (log->history == 0 || base == 0 || log->history == base)
+		return WIREPAXOS_VALUE;
+	while (count-- > 0) {
+		if (wirepaxos_get64(runs + 16 * count) == log->history)
+			return log->proved <= end ? WIREPAXOS_VALUE : WIREPAXOS_OTHER_HISTORY;
+		end = wirepaxos_get64(runs + 16 * count + 8);
+	}
+	return revision % 2 != 0 ? WIREPAXOS_NONE : WIREPAXOS_OTHER_HISTORY;
 }
 
 /* Closes the log. The tray goes back too. */
@@ -265,14 +319,33 @@ static inline wirepaxos *wirepaxos_open(const char *name, uint64_t position)
 }
 
 /*
- * Returns the id of the history that positions count in. It changes with a disaster recovery, and
- * with each run of a cluster in memory. So store it with a position, and after opening the log at
- * that position, compare it before you use the first value. 0: it is not known yet, or the learner
- * is of release 0.10.0 or earlier.
+ * Returns the id of the history that proves the values read so far. It changes whenever all nodes
+ * have been down. So get it anew for each position that you store, and pass it to wirepaxos_expect
+ * after you have opened the log there. 0: it is not known yet, or the learner is of release 0.10.0
+ * or earlier.
  */
 static inline uint64_t wirepaxos_history(wirepaxos *log)
 {
-	return wirepaxos_get64(log->memory + 400);
+	uint64_t revision, history;
+	if (log->history != 0)
+		return log->history;
+	do {
+		revision = wirepaxos_revision(log);
+		history = wirepaxos_history_before(log, revision, log->position);
+	} while (revision != wirepaxos_revision(log));
+	return history;
+}
+
+/*
+ * Says that the present position is of a history; 0: of any. wirepaxos_next then returns
+ * WIREPAXOS_OTHER_HISTORY if the log is of another cluster or run, or if a restore has lost values
+ * that the reader has. Without this call it returns WIREPAXOS_ENDED after such a loss.
+ */
+static inline void wirepaxos_expect(wirepaxos *log, uint64_t history)
+{
+	log->history = history;
+	log->proved = log->position;
+	log->expects = 1;
 }
 
 /* Copies the entry and the value at the position. The learner may write there meanwhile. */
@@ -300,12 +373,10 @@ static inline void wirepaxos_copy(wirepaxos *log, wirepaxos_value *v)
 	WIREPAXOS_STD(atomic_thread_fence)(WIREPAXOS_STD(memory_order_acquire));
 }
 
-/* Returns the next value, if there is one. It makes no system call. */
-static inline int wirepaxos_next(wirepaxos *log, wirepaxos_value *v)
+/* Is wirepaxos_next in any history, but leaves the position. */
+static inline int wirepaxos_read(wirepaxos *log, wirepaxos_value *v)
 {
 	uint64_t oldest;
-	v->position = log->position;
-	v->lost = 0;
 	if (log->position < wirepaxos_get64(log->memory + 128)) {
 		wirepaxos_copy(log, v);
 	} else if (log->position >= wirepaxos_get64(log->memory + 256)) {
@@ -313,16 +384,44 @@ static inline int wirepaxos_next(wirepaxos *log, wirepaxos_value *v)
 			return WIREPAXOS_NONE;
 		if (log->position >= wirepaxos_get64(log->memory + 128))
 			return WIREPAXOS_ENDED;
-		return wirepaxos_next(log, v); /* the last ones have just come */
+		return wirepaxos_read(log, v); /* the last ones have just come */
 	}
 	oldest = wirepaxos_get64(log->memory + 256);
 	if (log->position < oldest) {
 		v->lost = oldest - log->position;
-		v->position = log->position = oldest;
+		v->position = oldest;
 		return WIREPAXOS_LOST;
 	}
-	log->position++;
 	return WIREPAXOS_VALUE;
+}
+
+/* Returns the next value, if there is one. It makes no system call. */
+static inline int wirepaxos_next(wirepaxos *log, wirepaxos_value *v)
+{
+	uint64_t revision, end, history;
+	int status;
+	do {
+		v->position = log->position;
+		v->lost = 0;
+		revision = wirepaxos_revision(log);
+		status = wirepaxos_judge(log, revision);
+		if (status == WIREPAXOS_VALUE)
+			status = wirepaxos_read(log, v);
+		else if (status == WIREPAXOS_NONE && wirepaxos_get32(log->memory + 392) != 0)
+			status = WIREPAXOS_ENDED;
+		end = v->position + (status == WIREPAXOS_VALUE);
+		history = wirepaxos_history_before(log, revision, end);
+	} while (revision != wirepaxos_revision(log));
+	if (status == WIREPAXOS_OTHER_HISTORY && !log->expects)
+		return WIREPAXOS_ENDED;
+	if (status != WIREPAXOS_VALUE && status != WIREPAXOS_LOST)
+		return status;
+	log->position = end;
+	if (end > log->proved) {
+		log->history = history;
+		log->proved = end;
+	}
+	return status;
 }
 
 /*
@@ -333,9 +432,12 @@ static inline void wirepaxos_wait(wirepaxos *log, int timeout_ms)
 {
 	struct timespec deadline, *limit = wirepaxos_deadline(&deadline, timeout_ms);
 	uint32_t beat = wirepaxos_get32(log->shared);
+	int verdict, arrived;
 	wirepaxos_set32(log->shared + 4, 1);
-	if (log->position >= wirepaxos_get64(log->memory + 128) &&
-	    log->position >= wirepaxos_get64(log->memory + 256) &&
+	verdict = wirepaxos_judge(log, wirepaxos_revision(log));
+	arrived = log->position < wirepaxos_get64(log->memory + 128) ||
+		  log->position < wirepaxos_get64(log->memory + 256);
+	if ((verdict == WIREPAXOS_NONE || (verdict == WIREPAXOS_VALUE && !arrived)) &&
 	    wirepaxos_get32(log->memory + 392) == 0)
 		wirepaxos_sleep(log, log->shared, beat, limit);
 }

@@ -2,17 +2,18 @@ package delivery
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"sync"
 
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/internal/splitmix"
+	"wirepaxos/internal/sys"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/core/runs"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node"
 )
@@ -46,6 +47,19 @@ type Writer struct {
 	prompt      func()       // wakes the loop for submissions; nil: that is not needed
 	waking      sync.WaitGroup
 
+	// The learner's state: see state.go.
+	learned runs.Table
+	run     uint64
+	count   uint64
+
+	replayed Value    // scratch space of put
+	archive  *archive // nil: storage is "memory"
+
+	// mapping keeps the goroutines that export values apart from a change of output.
+	mapping sync.RWMutex
+	closed  bool
+	cache   runCache
+
 	warn      func(text string)
 	moving    sync.Mutex // keeps Restore, which may run off the loop, apart from a change of output
 	stopWatch func()     // nil before Attend
@@ -61,6 +75,7 @@ type output struct {
 	// Local copies of the file's header fields.
 	next, oldest uint64
 	end          uint64 // bytes ever written
+	runs         runs.Table
 }
 
 // Publish prepares a log for the learner among the nodes of s, and has s deliver into it. If there
@@ -96,6 +111,9 @@ func Publish(c Config, s *node.Spec) (*Writer, error) {
 	if err := w.begin(path, layout, s.File); err != nil {
 		return nil, err
 	}
+	w.learned.Base = w.history()
+	w.openArchive(DirectoryOf(s.StateDir, s.File, uint16(w.learner)))
+	s.Readers = func(id paxos.NodeID) node.Reader { return state{w, id} }
 	s.Deliver, s.AllowGaps, s.Level = w.deliver, true, cmp.Or(s.Level, paxos.AnyLevel)
 	s.States = func(id paxos.NodeID) node.State { return state{w, id} }
 	if largest > 0 {
@@ -106,33 +124,6 @@ func Publish(c Config, s *node.Spec) (*Writer, error) {
 	return w, nil
 }
 
-// state is the application state of a published log: only its position. After a restart a durable
-// learner redelivers the values since its checkpoint. Readers are told that earlier ones are gone.
-type state struct {
-	w  *Writer
-	id paxos.NodeID
-}
-
-func (s state) Checkpoint() func(io.Writer) error {
-	words := [2]uint64{magic, s.w.next}
-	return func(w io.Writer) error { return binary.Write(w, binary.LittleEndian, words) }
-}
-
-// Restore ignores the state of any other application, which the learner may have had before.
-func (s state) Restore(r io.Reader) error {
-	var words [2]uint64
-	err := binary.Read(r, binary.LittleEndian, &words)
-	s.w.moving.Lock()
-	defer s.w.moving.Unlock()
-	if err == nil && words[0] == magic && words[1] > s.w.next && s.id == s.w.learner {
-		s.w.jump(words[1])
-	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil
-	}
-	return err
-}
-
 // begin opens the log of a cluster. A cluster in memory may have begun anew since a learner was
 // killed, so it does not continue that learner's log.
 func (w *Writer) begin(path string, want layout, f *cluster.File) error {
@@ -140,29 +131,36 @@ func (w *Writer) begin(path string, want layout, f *cluster.File) error {
 	if err := w.open(path, want); err != nil {
 		return err
 	}
+	isNew := w.memory.word64(atStarts).Load() == 1
+	boot := splitmix.Seed(sys.BootID())
+	was := w.memory.word64(atBoot).Swap(boot) // 0: release 0.11.0 has left a learner's log
+	// Nothing syncs the file. So on a disk, any of its pages may be old after a reboot.
+	isOfThisBoot := was == 0 || was == boot
+	if !isNew && (!isDurable(f) || !isOfThisBoot) {
+		return w.renew()
+	}
 	if isDurable(f) {
-		w.name(HistoryOf(f, 0))
-		return nil
+		w.nameDurable()
 	}
-	if w.memory.word64(atStarts).Load() == 1 {
-		return nil
-	}
-	return w.renew()
+	return nil
+}
+
+// nameDurable begins a start in a cluster on disk, whose history is known from its file.
+func (w *Writer) nameDurable() {
+	w.setCatchingUp(true)
+	w.runs.Base = HistoryOf(w.cluster, 0)
+	w.name(w.runs.Base)
 }
 
 // renew ends the log, and opens an empty one in its place. After an error the writer is closed.
 func (w *Writer) renew() error {
 	old := w.output
-	boot := old.memory.word64(atBoot).Load()
-	if err := w.Close(); err != nil {
+	if err := w.close(true); err != nil {
 		return err
 	}
 	w.output = output{}
-	if err := w.begin(old.file.path, old.file.layout, w.cluster); err != nil {
-		return err
-	}
-	w.memory.word64(atBoot).Store(boot)
-	return nil
+	w.closed = false
+	return w.begin(old.file.path, old.file.layout, w.cluster)
 }
 
 func (w *Writer) open(path string, want layout) error {
@@ -176,7 +174,7 @@ func (w *Writer) open(path string, want layout) error {
 
 // hold locks and maps the log's file.
 func (w *Writer) hold(path string, want layout) error {
-	f, found, err := holdFile(path, want)
+	f, err := holdFile(path, want)
 	if err != nil {
 		return err
 	}
@@ -185,17 +183,18 @@ func (w *Writer) hold(path string, want layout) error {
 		unix.Close(f.fd)
 		return err
 	}
-	w.file, w.memory = f, m
-	w.view = m.view(&want)
-	w.arrived = m[want.shared():].bell(atArrived)
-	if found {
-		w.resume()
-	}
+	w.file = f
+	w.attach(m, &want)
 	return nil
 }
 
-// resume continues the log that a killed learner has left. All that it published is whole.
-func (w *Writer) resume() {
+// attach continues the log in some memory, which a killed learner may have left. All that it
+// published is whole.
+func (w *Writer) attach(m memory, of *layout) {
+	w.memory = m
+	w.view = m.view(of)
+	w.arrived = m[of.shared():].bell(atArrived)
+	w.runs = w.view.readRuns().Table
 	w.oldest = w.memory.word64(atOldest).Load()
 	w.next = max(w.memory.word64(atNext).Load(), w.oldest) // it may have died in jump
 	if w.next > w.oldest {
@@ -217,15 +216,11 @@ func (w *Writer) deliver(id paxos.NodeID, d *paxos.Delivery) {
 	if id != w.learner {
 		return
 	}
-	if w.source != nil && w.history() == 0 {
-		w.name(HistoryOf(w.cluster, w.source.Run()))
+	if d.Run != w.run || d.Position != w.count {
+		w.follow(d.Run, d.Position)
 	}
-	if d.Position > w.next {
-		w.jump(d.Position)
-	}
-	if d.Position == w.next {
-		w.append(d)
-	}
+	w.put(&w.learned, d.Position, d)
+	w.count++
 	if w.submissions != nil {
 		w.submissions.delivered(d)
 	}
@@ -291,6 +286,9 @@ func (w *Writer) Attend(p *node.Process) {
 			w.source = l
 		}
 	})
+	_, values, _ := w.source.Delivered()
+	w.follow(w.source.Run(), values)
+	w.endReplay(&w.learned, values)
 	if w.submissions != nil {
 		w.submissions.hasService = w.source.HasService
 	}
@@ -319,14 +317,19 @@ func (w *Writer) stopWaking() {
 	}
 }
 
-// Close ends the log and removes its file. Readers can still read what was published.
-func (w *Writer) Close() error { return w.close(true) }
+// Close releases the log. With storage "wal" the file stays for the learner's next start, and
+// readers wait for that. Otherwise the log ends, and its file is removed. Readers can still read
+// what was published.
+func (w *Writer) Close() error { return w.close(w.cluster == nil || !isDurable(w.cluster)) }
 
 func (w *Writer) close(ends bool) error {
 	if w.stopWatch != nil {
 		w.stopWatch()
 	}
 	w.stopWaking()
+	w.mapping.Lock()
+	defer w.mapping.Unlock()
+	w.closed = true
 	if ends {
 		w.file.end()
 	}

@@ -40,7 +40,8 @@ func (n *Node) addProposer(c *Config, l *localNode, s *statedir.State) error {
 		Lease:         int64(f.Timing.Lease), Seed: c.Draw(), Confined: n.confined,
 		MissingAfter: c.MissingAfter, Links: &n.links, Pool: n.pool,
 		Memory: c.Memory, LongBatch: config.LongBatch(f, &c.Sizes),
-		Distance: paxos.Instance(cmp.Or(f.Distance, f.Window)),
+		Distance:  paxos.Instance(cmp.Or(f.Distance, f.Window)),
+		MarksRuns: f.Storage == cluster.StorageWAL,
 	}
 	if f.SlowLearner != cluster.SlowHold {
 		pc.MaxLag = int(f.ValueBytes / 4 * 3) // acceptors are full at seven eighths

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"io"
+
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/shell/call"
 	"wirepaxos/paxos/internal/shell/storage"
@@ -18,6 +20,8 @@ type Service interface {
 	// Deliver and Takes are as in Spec.
 	Deliver(d *paxos.Delivery)
 	Takes(n int) bool
+	// AnnounceSnapshot says that the next Checkpoint is for another learner.
+	AnnounceSnapshot()
 	// Client returns the client that submits the service's values, or nil.
 	Client() *ClientSpec
 
@@ -33,6 +37,14 @@ type Service interface {
 	Verified() verify.Machine
 	// Callee returns nil if the service takes no remote calls.
 	Callee() call.Callee
+}
+
+// snapshots is the State of a service for its snapshot transfers.
+type snapshots struct{ Service }
+
+func (s snapshots) Checkpoint() func(io.Writer) error {
+	s.AnnounceSnapshot()
+	return s.Service.Checkpoint()
 }
 
 // application is what a learner runs: a service, or the functions of a bare log. Any field may be

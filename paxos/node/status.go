@@ -22,6 +22,7 @@ func (n *Node) readStatus(s *control.Status, endpoints []cluster.Endpoint, now p
 	n.net.ReadStatus(s, endpoints, now)
 	if n.calls != nil {
 		s.Callers = n.calls.Callers(now)
+		s.Events = n.calls.eventsStatus()
 	}
 	for _, port := range n.ports {
 		s.Ports = append(s.Ports, control.PortStatus{Info: port.Info(), Counters: *port.Counters()})

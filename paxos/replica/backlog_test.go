@@ -144,7 +144,7 @@ func TestFastMachineIsNotHeldBack(t *testing.T) {
 	l.settle(4, 0)
 	a := &l.core.applier
 	var checkpoint bytes.Buffer
-	must(t, a.freeze()(&checkpoint))
+	must(t, a.freeze(forCheckpoint)(&checkpoint))
 	restored := a.feeder.call(func() error { return a.restore(&checkpoint) })
 	a.drain()
 	must(t, restored())

@@ -57,10 +57,10 @@ func TestCallsNeedTheirLevel(t *testing.T) {
 	m := &journal{}
 	c := newCallee(m)
 	var before, after bytes.Buffer
-	must(t, c.applier.freeze()(&before))
+	must(t, c.applier.freeze(forCheckpoint)(&before))
 	c.take(wire.LevelCalls-1, callsOf(1, "a"))
 	c.take(wire.LevelCalls, callsOf(1, "a")[:30])
-	must(t, c.applier.freeze()(&after))
+	must(t, c.applier.freeze(forCheckpoint)(&after))
 	if c.applier.ignored.Load() != 2 || before.String() != after.String() ||
 		strings.Contains(after.String(), "callers") {
 		t.Errorf("%d values are ignored, and the state is %q", c.applier.ignored.Load(), &after)
@@ -72,7 +72,7 @@ func TestResultsAreInCheckpoints(t *testing.T) {
 	c, m := newCallee(&journal{}), &journal{}
 	first := c.take(wire.LevelCalls, callsOf(1, "ab"))
 	var b bytes.Buffer
-	must(t, c.applier.freeze()(&b))
+	must(t, c.applier.freeze(forCheckpoint)(&b))
 	other := newCallee(m)
 	must(t, other.applier.restore(&b))
 	again := other.take(wire.LevelCalls, callsOf(1, "abc"))

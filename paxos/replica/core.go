@@ -23,6 +23,7 @@ func (c *core) init(f *cluster.File, m Machine) {
 	c.applier.init(m, &c.queue)
 	c.applier.initEvents(f)
 	c.reads = reads{applier: &c.applier, queue: &c.queue, retry: int64(f.Timing.ClientRetry)}
+	c.applier.events.reads = &c.reads
 	c.reads.follow(0)
 	c.reads.ticker.init()
 	c.reads.clock.init()
@@ -39,6 +40,9 @@ func (c *core) init(f *cluster.File, m Machine) {
 
 // begin is called when the node is open. prompt wakes its loop to collect requests.
 func (c *core) begin(prompt func()) {
+	if c.applier.events.ring != nil {
+		c.applier.feeder.do(c.applier.events.endReplay)
+	}
 	c.applier.feeder.live = true
 	c.applier.share.wakeUp.Store(&prompt)
 	c.queue.prompt, c.reads.prompt = prompt, prompt

@@ -166,11 +166,11 @@ func (s diskState) Sync() (write func(io.Writer) error) {
 		if _, ok := s.to.sync(); !ok {
 			return nil
 		}
-		prefix := s.to.withPrefix(func(io.Writer) error { return nil }, true)
-		return func(w io.Writer) error {
+		prefix := s.to.withPrefix(func(io.Writer) error { return nil }, forCheckpoint)
+		return s.to.events.saveBefore(func(w io.Writer) error {
 			_, err := io.WriteString(w, omission)
 			return cmp.Or(err, prefix(w))
-		}
+		})
 	})
 }
 

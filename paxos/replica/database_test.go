@@ -303,7 +303,7 @@ func TestDatabaseRestore(t *testing.T) {
 	c.applier.execute(Command{Data: []byte("a")})
 	c.applier.execute(Command{Data: []byte("b")})
 	var checkpoint bytes.Buffer
-	must(t, c.applier.freeze()(&checkpoint))
+	must(t, c.applier.freeze(forCheckpoint)(&checkpoint))
 	for _, k := range []struct {
 		starting      bool
 		has, restores int

@@ -126,7 +126,7 @@ func (s *digests) freeze(d *digest) {
 	if d.canceled.Load() || s.applier.mayBeAhead() {
 		return
 	}
-	write := s.applier.withPrefix(s.machine.Digest(), false)
+	write := s.applier.withPrefix(s.machine.Digest(), forDigest)
 	s.applier.digesting, d.ended = d, make(chan struct{})
 	d.hash.Reset()
 	s.start(func() {

@@ -1,23 +1,29 @@
 package replica
 
 import (
-	"bytes"
+	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"sync/atomic"
+	"time"
 
+	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/delivery"
+	"wirepaxos/paxos/internal/core/runs"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/call"
 )
 
-// A replica's side of events. Only their number is replicated state. The applier copies each event
-// into a ring in shared memory, from which the loop serves remote followers.
+// A replica's side of events. Only their number and their runs are replicated state. The applier
+// copies each event into a ring in shared memory, from which the loop serves remote followers.
+
+// savePause is how often the events of a DiskMachine go to disk. A start does not emit them again.
+const savePause = time.Second
 
 // MaxEvent is the size of the largest event in bytes.
 const MaxEvent = call.MaxEvent
@@ -55,6 +61,7 @@ type Emitter struct {
 	record  func(index uint64, event []byte) // may be nil
 
 	ring     *delivery.EventWriter // may be nil
+	runs     runs.Table
 	instance paxos.Instance
 	awaited  atomic.Bool // the loop wants to be woken for the next event
 	wake     func()
@@ -84,7 +91,7 @@ func (e *Emitter) Emit(event []byte) error {
 		e.record(e.count, append([]byte{}, event...))
 	}
 	if e.ring != nil {
-		e.ring.Append(e.count, e.instance, event)
+		e.ring.Append(&e.runs, e.count, e.instance, event)
 	}
 	e.count++
 	if e.awaited.Load() && e.awaited.Swap(false) {
@@ -108,17 +115,19 @@ func withholdsEvents(l paxos.Level) bool { return l.Library != 0 && l.Library < 
 
 // events is a replica's state for events. It implements call.Events.
 type events struct {
-	Emitter // belongs to the holder of applier.using
+	Emitter        // belongs to the holder of applier.using
+	run     uint64 // paxos.Delivery.Run of the last instance; likewise
+	eventSync
 
 	emitter *Emitter            // for the state machine; nil: it cannot emit
 	stored  EmittingDiskMachine // nil: the checkpoints have the count
 	isWrong atomic.Bool         // the state differs from that of others, and so may the events
 
-	kept     call.Events // for remote followers; nil: there is no ring
-	file     *cluster.File
-	learner  *paxos.Learner // belongs to the loop; nil before its first step
-	history  atomic.Uint64  // 0: it is not known yet
-	withheld atomic.Bool    // at the learner's level
+	stopSaving func() // nil: only checkpoints save the events
+	file       *cluster.File
+	learner    *paxos.Learner // belongs to the loop; nil before its first step
+	history    atomic.Uint64  // 0: it is not known yet
+	withheld   atomic.Bool    // at the learner's level
 }
 
 // initEvents prepares for events. Call it before anything runs.
@@ -126,6 +135,7 @@ func (a *applier) initEvents(f *cluster.File) {
 	e := &a.events
 	e.file, e.wake = f, a.share.wakeLoop
 	e.history.Store(delivery.HistoryOf(f, 0))
+	e.runs.Base = e.history.Load()
 	e.stored, _ = a.machine.(EmittingDiskMachine)
 	if _, onDisk := a.machine.(DiskMachine); !onDisk || e.stored != nil {
 		e.emitter = &e.Emitter
@@ -148,43 +158,54 @@ func (r *Replica) openEvents(c *Config) (err error) {
 			ring.Dir = c.StateDir
 		}
 		warn := func(text string) { go r.watchdog.warn("%s", text) }
-		e.ring, err = delivery.PublishEvents(ring, c.File, warn)
-		e.kept = e
+		dir := delivery.DirectoryOf(c.StateDir, c.File, c.Node)
+		e.ring, err = delivery.PublishEvents(ring, c.File, dir, warn)
 	}
-	e.restored(0)
+	e.restored(emitted{})
 	return err
 }
 
-// attendEvents follows the node's start. A ring that was left beside another state is replaced.
-func (r *Replica) attendEvents() error {
+// attendEvents follows the node's start.
+func (r *Replica) attendEvents() {
 	e := &r.applier.events
 	if e.ring == nil {
-		return nil
+		return
 	}
-	if !r.Resumed() {
-		r.applier.using.Lock()
-		defer r.applier.using.Unlock()
-		if err := e.ring.Renew(); err != nil {
-			e.ring = nil
-			return err
-		}
-		e.ring.Skip(e.count)
+	if e.stored != nil {
+		e.stopSaving = wait.Every(savePause, func(context.Context) { e.ring.Save() })
 	}
 	e.ring.Attend(func(f func()) error {
 		r.applier.using.Lock()
 		defer r.applier.using.Unlock()
 		return r.process.Loop().Inspect(f)
 	})
-	return nil
+}
+
+// endReplay runs on the applier, behind the log that a start has replayed.
+func (e *events) endReplay() {
+	if e.ring != nil {
+		e.ring.EndReplay(&e.runs, e.count)
+	}
+}
+
+// noteCaughtUp runs on the applier, once it has reached the cluster's present run.
+func (e *events) noteCaughtUp() {
+	if e.ring != nil {
+		e.ring.SetCatchingUp(false)
+	}
 }
 
 // KeepsEvents implements storage.Service.
-func (f *feeder) KeepsEvents() bool { return f.to.events.kept != nil }
+func (f *feeder) KeepsEvents() bool { return f.to.events.ring != nil }
 
 // close releases the ring, once the loop and the applier have ended.
 func (e *events) close() error {
 	if e.ring == nil {
 		return nil
+	}
+	if e.stopSaving != nil {
+		e.stopSaving()
+		e.ring.Save()
 	}
 	return e.ring.Close()
 }
@@ -217,55 +238,34 @@ func (a *applier) beginEvents() {
 	e.instance, e.refuses = a.metadata.instance, withholdsEvents(a.metadata.level)
 	if e.refuses && e.count > 0 && !a.mayBeAhead() {
 		e.count = 0
-		e.discard()
-	}
-}
-
-func (e *events) discard() {
-	if e.ring != nil {
-		e.ring.Discard()
-	}
-}
-
-// eventsMarker begins the number of events in a checkpoint. A checkpoint without events has the
-// callers or a part of a command there, and no part has the length in the last four bytes.
-const eventsMarker = "emitted:\xfe\xff\xff\xff"
-
-// freeze returns a function that writes the present number of events, unless that is 0.
-func (e *events) freeze() (write func(io.Writer) error) {
-	count := e.count
-	return func(w io.Writer) (err error) {
-		if count > 0 {
-			_, err = w.Write(binary.LittleEndian.AppendUint64([]byte(eventsMarker), count))
+		if e.ring != nil {
+			e.ring.Discard(0)
 		}
-		return err
+	}
+	if e.runs.Base == 0 {
+		e.runs.Base = e.history.Load()
+	}
+	if a.metadata.run != e.run {
+		a.beginRun(a.metadata.run)
 	}
 }
 
-// readEmitted reads what freeze has written, and returns the rest of the checkpoint.
-func readEmitted(r io.Reader) (count uint64, rest io.Reader, err error) {
-	var head [len(eventsMarker)]byte
-	if _, err = io.ReadFull(r, head[:]); err != nil {
-		return 0, nil, err
+// beginRun notes where a run begins among the events.
+func (a *applier) beginRun(run uint64) {
+	e := &a.events
+	e.run = run
+	next := runs.Run{History: delivery.HistoryOf(e.file, run), First: e.count}
+	if e.stored != nil && a.position < a.database.stored {
+		// The database has later events, and the ring has not named the run's first one. So it
+		// takes over the run before, whose positions then prove nothing here.
+		next.First = 0
+		if all := e.runs.Runs(); len(all) > 0 {
+			next.First = all[len(all)-1].First
+		}
 	}
-	if string(head[:]) != eventsMarker {
-		return 0, io.MultiReader(bytes.NewReader(head[:]), r), nil
-	}
-	err = binary.Read(r, binary.LittleEndian, &count)
-	return count, r, err
-}
-
-// restored follows each change of the state that is no command. count is that of the checkpoint.
-func (e *events) restored(count uint64) {
-	e.count = count
-	if e.stored != nil {
-		e.count = e.stored.Emitted()
-	}
-	if e.isWrong.Swap(false) {
-		e.discard()
-	}
+	e.runs.Begin(next)
 	if e.ring != nil {
-		e.ring.Skip(e.count)
+		e.ring.BeginRun(&e.runs, e.count)
 	}
 }
 
@@ -274,7 +274,8 @@ func (e *events) position() (EventPosition, error) {
 	if e.withheld.Load() {
 		return EventPosition{}, errWithheld
 	}
-	return EventPosition{History: e.history.Load(), Index: e.count}, nil
+	history := cmp.Or(e.runs.Before(e.count), e.history.Load())
+	return EventPosition{History: history, Index: e.count}, nil
 }
 
 // EventPosition returns the position of the first event that the state does not reflect yet. Call
@@ -309,7 +310,7 @@ func (e *events) Refusal() call.Supply {
 	return 0
 }
 
-func (e *events) History() uint64 { return e.history.Load() }
+func (e *events) Runs() *runs.Table { return e.ring.Runs() }
 
 func (e *events) Bounds() (oldest, next uint64) { return e.ring.Bounds() }
 

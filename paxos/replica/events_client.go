@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/paxos/delivery"
@@ -15,14 +16,18 @@ import (
 // EventPosition is the place of an event, the same on every replica. The zero value is that of a
 // cluster's first event.
 type EventPosition struct {
-	// History identifies the cluster and its run, since a disaster recovery or a new run in memory
-	// gives indexes out again. 0 stands for the present one.
+	// History proves the events before the position, since a restore or a disaster recovery gives
+	// indexes out again. It changes whenever all nodes have been down, and a replica knows which
+	// histories it continues. So store it with each index, and do not compare it. 0 stands for any.
 	History uint64
 	// Index counts the events from 0.
 	Index uint64
 }
 
-// NewEvents is the Index at which to follow only the events that are yet to come.
+// NewEvents is the Index at which to follow only the events that are yet to come: those of all
+// commands that are submitted after Follow has returned, and of none that was answered before it
+// was called. For that Follow waits for a linearizable read. If the cluster answers none in five
+// seconds, the subscription ends with ErrGap.
 const NewEvents = call.Newest
 
 // Next returns the position of the following event.
@@ -35,7 +40,8 @@ type Event struct {
 }
 
 // ErrGap says that a follower cannot go on without missing events. It has to start again from a
-// state: see Client.QueryPosition. The error is a *GapError or delivery.ErrOtherHistory too.
+// state: see Client.QueryPosition. The error is a *GapError or delivery.ErrOtherHistory too,
+// except as NewEvents says.
 var ErrGap = errors.New("events are missing")
 
 // GapError says that no replica that answers has an event any more.
@@ -58,22 +64,28 @@ var (
 	errKeepsNone = fmt.Errorf("replica: no replica that answers keeps events: set "+
 		"Config.Events%.0w", errors.ErrUnsupported)
 	errOtherHistory = fmt.Errorf("replica: %w: %w", ErrGap, delivery.ErrOtherHistory)
-	errUnfollowed   = fmt.Errorf("replica: the subscription is closed%.0w", ErrClosed)
+	errUnplaced     = fmt.Errorf("replica: %w: the cluster has not said within %v where the new ones "+
+		"begin: follow again", ErrGap, time.Duration(call.PlaceNs))
+	errUnfollowed = fmt.Errorf("replica: the subscription is closed%.0w", ErrClosed)
 )
 
 // nextEvent returns a follower's next event if it has arrived, or else why none will.
 func nextEvent(f *call.Follower) (_ Event, ok bool, _ error) {
+	data, ok := f.Next()
 	at := positionOf(f)
-	if data, ok := f.Next(); ok {
-		return Event{at, data}, true, nil
+	if ok {
+		return Event{EventPosition{at.History, at.Index - 1}, data}, true, nil
 	}
-	switch why, oldest := f.Failure(); why {
+	switch f.Failure() {
+	case call.Unplaced:
+		return Event{}, false, errUnplaced
 	case call.KeepsNone:
 		return Event{}, false, errKeepsNone
 	case call.Withheld:
 		return Event{}, false, errWithheld
 	case call.Gone:
-		return Event{}, false, &GapError{at, EventPosition{at.History, oldest}}
+		history, index := f.Oldest()
+		return Event{}, false, &GapError{at, EventPosition{history, index}}
 	case call.OtherHistory:
 		return Event{}, false, errOtherHistory
 	}
@@ -94,7 +106,7 @@ type Subscription struct {
 
 // Follow returns a subscription to the events from a position on. It gets each one once and in
 // order, also across failovers and changes of the members. A subscriber that is slow delays nobody,
-// but may get ErrGap. See "Events" in the package's description.
+// but may get ErrGap. See "Events" in the package's description. It waits only for NewEvents.
 func (c *Client) Follow(from EventPosition) *Subscription {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,6 +114,9 @@ func (c *Client) Follow(from EventPosition) *Subscription {
 	if !c.closed {
 		c.step(dataplane.Now())
 		c.alert()
+	}
+	if !s.follower.IsPlaced() {
+		s.await(s.follower.IsPlaced)
 	}
 	return s
 }
@@ -128,7 +143,9 @@ func (s *Subscription) Next(ctx context.Context) (Event, error) {
 		if ok || err != nil {
 			return event, err
 		}
-		s.await(ctx)
+		stop := context.AfterFunc(ctx, c.interruptFollowers)
+		s.await(func() bool { return s.follower.Ready() || s.closed || ctx.Err() != nil })
+		stop()
 	}
 }
 
@@ -154,11 +171,9 @@ func (s *Subscription) explain(err error) error {
 	return fmt.Errorf("replica: %w: %s", err, why)
 }
 
-// await waits until Next has something to return. It drives if nobody else does.
-func (s *Subscription) await(ctx context.Context) {
+// await waits until ended reports true, or the client is closed. It drives if nobody else does.
+func (s *Subscription) await(ended func() bool) {
 	c := s.client
-	defer context.AfterFunc(ctx, c.interruptFollowers)()
-	ended := func() bool { return s.follower.Ready() || s.closed || ctx.Err() != nil }
 	c.following++
 	for !ended() && !c.closed {
 		if c.driven {

@@ -1,6 +1,11 @@
 package replica
 
-import "wirepaxos/paxos/internal/shell/call"
+import (
+	"time"
+
+	"wirepaxos/dataplane"
+	"wirepaxos/paxos/internal/shell/call"
+)
 
 // streamEvents is a Stream's subscription.
 type streamEvents struct {
@@ -14,7 +19,7 @@ type streamEvents struct {
 //
 // An error is one of Subscription.Next, and ends the subscription but not the stream. handle may
 // call any method but Cycle and Drain. A stream has one subscription: Follow replaces the last one,
-// and with a nil handle only ends it.
+// and with a nil handle only ends it. It waits only for NewEvents.
 func (s *Stream) Follow(from EventPosition, handle func(Event, error)) {
 	if s.closed {
 		return
@@ -22,6 +27,21 @@ func (s *Stream) Follow(from EventPosition, handle func(Event, error)) {
 	s.events.close()
 	if handle != nil {
 		s.events = streamEvents{s.client.caller.Follow(from.History, from.Index), handle}
+		s.awaitPlace(s.events.follower)
+	}
+}
+
+// awaitPlace waits until a follower of new events has its position. It calls no function of the
+// user: what arrives meanwhile waits for the next Cycle.
+func (s *Stream) awaitPlace(f *call.Follower) {
+	c := s.client
+	for !f.IsPlaced() {
+		now := dataplane.Now()
+		work := c.poll(now)
+		s.Flush(now)
+		if work == 0 && !f.IsPlaced() && c.port.Arm() {
+			c.sleeper.poll(s.fds, time.Millisecond, true)
+		}
 	}
 }
 

@@ -298,7 +298,7 @@ func (c *core) applyAt(level uint32, command string) {
 // reloaded returns a new replica of a counter that has restored a checkpoint of c.
 func (c *core) reloaded(t *testing.T) (_ *core, checkpoint string) {
 	var b bytes.Buffer
-	must(t, c.applier.freeze()(&b))
+	must(t, c.applier.freeze(forCheckpoint)(&b))
 	checkpoint = b.String()
 	other := newCallee(&counter{})
 	must(t, other.applier.restore(&b))
@@ -384,7 +384,7 @@ func (m *emittingLedger) Emitted() uint64 { return m.emitted }
 func TestDatabaseCountsItsEvents(t *testing.T) {
 	m := &emittingLedger{emitted: 1}
 	c, _ := started(t, m, &m.ledger, 2)
-	c.applier.events.restored(0)
+	c.applier.events.restored(emitted{})
 	c.applyAt(wire.LevelEvents-1, "a")
 	c.applyAt(wire.LevelEvents, "b")
 	c.applyAt(wire.LevelEvents, "c")
@@ -402,7 +402,7 @@ func withRing(t *testing.T) (*core, *delivery.Log) {
 	c, dir := newCallee(&counter{}), t.TempDir()
 	var err error
 	c.applier.events.ring, err = delivery.PublishEvents(delivery.Config{Name: "events", Dir: dir,
-		Bytes: smallRing}, cluster.New(), func(string) {})
+		Bytes: smallRing}, cluster.New(), delivery.Directory{}, func(string) {})
 	must(t, err)
 	t.Cleanup(func() { must(t, c.applier.events.close()) })
 	return c, openRing(t, dir, "events")

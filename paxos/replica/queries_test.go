@@ -146,7 +146,7 @@ func TestQueryLeavesNoTrace(t *testing.T) {
 			c.service.callee.Query(callsOf(2, "q"), true)
 		}
 		c.take(wire.LevelCalls, callsOf(1, "c"))
-		must(t, c.applier.freeze()(&states[i]))
+		must(t, c.applier.freeze(forCheckpoint)(&states[i]))
 		if string(m.seen) != want {
 			t.Errorf("the machine has seen %s, want %s", m.seen, want)
 		}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"runtime/debug"
@@ -258,7 +259,12 @@ func (w *watchdog) complete(to *control.Status) *control.Status {
 		to.Trouble, to.Unready = append(to.Trouble, err.Error()), append(to.Unready, err.Error())
 	}
 	to.IgnoredValues = w.applier.ignored.Load()
+	if ring := w.applier.events.ring; ring != nil {
+		to.Events = cmp.Or(to.Events, &control.EventsStatus{})
+		to.Events.Oldest, to.Events.Next = ring.SafeBounds()
+	}
 	if w.config.Status != nil {
+		to.Application = map[string]float64{}
 		w.config.Status(to)
 	}
 	return to

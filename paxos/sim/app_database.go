@@ -54,4 +54,12 @@ func (d diskLedger) Sync() (position uint64, err error) {
 	return uint64(d.db.synced), nil
 }
 
+// Emitted implements replica.EmittingDiskMachine.
+func (d diskLedger) Emitted() uint64 {
+	if !d.emits() {
+		return 0
+	}
+	return eventsOf(d.hashes)
+}
+
 func (diskLedger) Err() error { return nil }

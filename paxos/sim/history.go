@@ -55,9 +55,10 @@ type history struct {
 	places map[uint64]int // of the writes, from 1
 	hashes []uint64       // by the number of writes
 
-	emitted [][]byte       // the events of those writes
-	runs    map[uint64]int // of the queries, by id
-	calm    bool           // the random faults have ended
+	emitted  [][]byte       // the events of those writes
+	keptFrom int            // no ring needs to have the events below
+	runs     map[uint64]int // of the queries, by id
+	calm     bool           // the random faults have ended
 
 	follows map[uint64]uint64 // by id, the write before each write of a stream
 }

@@ -116,7 +116,7 @@ func (l *life) found() { l.until("every replica has one log", l.machines, (*mach
 
 const (
 	// checkpointsWritten fall on different places of a segment, and are enough to reuse segments.
-	checkpointsWritten = 14
+	checkpointsWritten = 15
 	// fewCheckpoints are enough for the logs to reach the size that they have after those.
 	fewCheckpoints = 5
 )

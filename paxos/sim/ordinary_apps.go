@@ -12,8 +12,8 @@ import (
 //
 //   - "database": a database gets each command once, and never stops its replica. The checkpoint
 //     has no copy of its state.
-//   - "events": all replicas emit the same events. A replica's events have no gap while the logs of
-//     all its peers reach back far enough (Q31).
+//   - "events": all replicas emit the same events. A replica with events takes no snapshot while
+//     the logs of all its peers reach back far enough (Q31).
 //   - "replay": a restart would repeat only a few seconds of work.
 
 // ledgerKind is the variant of the ledger that all members of a history run.
@@ -90,8 +90,8 @@ func (o *ordinary) checkReplay(v *place) {
 	}
 }
 
-// checkEventGap fails if a running replica has installed a snapshot, which empties its ring of
-// events, although each of its peers could have sent its log.
+// checkEventGap fails if a running replica has installed a snapshot, which has all events of a
+// ring, although each of its peers could have sent its log.
 func (o *ordinary) checkEventGap(v *place) {
 	l := v.app
 	from := l.delivered
@@ -111,7 +111,7 @@ func (o *ordinary) checkEventGap(v *place) {
 		return peer.logs[0].log.History(peer.logs[0].store, from) == nil
 	}
 	if !slices.ContainsFunc(o.places, lacksLog) {
-		o.w.suite.Fail("events", "%v loses its events to a snapshot, although all other logs "+
+		o.w.suite.Fail("events", "%v takes a snapshot, although all other logs "+
 			"reach back to instance %d", v, from)
 	}
 }

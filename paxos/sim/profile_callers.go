@@ -44,6 +44,10 @@ type caller struct {
 	servedAt [3]int64 // by kind: when the last call began that was answered
 
 	lastCommand uint64 // its id, in a stream
+
+	lost      [][]byte // all events before a restore that has lost some of its own; nil: none has
+	isPlacing bool     // its follower of new events has yet to begin
+	mustSkip  uint64   // events that are not new to that follower
 }
 
 // promise is the owner of a call.
@@ -75,7 +79,7 @@ func (h *history) playCallers() {
 	h.found(pick(&h.random, 3, 3, 5))
 	for _, c := range callers {
 		c.dial()
-		c.follower = c.caller.Follow(0, 0)
+		c.follow(0, 0)
 	}
 	h.disturb(callers)
 	for rounds := h.random.between(2, 3); rounds > 0 && !h.w.over(); rounds-- {

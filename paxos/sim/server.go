@@ -26,6 +26,7 @@ type server struct {
 	visit    *visit             // of a visitor, in place of app
 	astray   bool               // it runs another cluster than the members do
 
+	shared    sharedMemory
 	votedWith *disk // the disk that it had when it was last seen to vote
 
 	observe func(node.Stepped) // as in node.Config
@@ -185,6 +186,9 @@ func (v *server) onNotice(n node.Notice) {
 	v.w.trace.event(v.machine, "%v: %v", n.Role, n.Event)
 	if n.Event.Kind == paxos.EventLetIn {
 		v.w.features[admittedVoters]++
+	}
+	if n.Event.Kind == paxos.EventRestored && v.w.profile.followers {
+		v.w.features[statesTaken]++
 	}
 	if n.Event.Kind == paxos.EventLeading {
 		v.w.leaders++

@@ -70,6 +70,9 @@ func (t Tally) Counts() []Count {
 
 func play(cfg *Config) (w *world) {
 	switch {
+	case cfg.Profile.followers:
+		w = emptyWorld(cfg)
+		newHistory(w, cfg.Seed, historyMachines).playFollowers()
 	case cfg.Profile.streams:
 		w = emptyWorld(cfg)
 		newHistory(w, cfg.Seed, historyMachines).playStreams()

@@ -51,6 +51,7 @@ var (
 		"Usage.CPUNs": true, "Usage.Voluntary": true, "Usage.Involuntary": true,
 		"LoopStats.BusyNs": true, "LoopStats.InspectedNs": true, "Health.AwayS": true,
 		"Stats.Waiting": false, "LearnerStatus.Delivered": false,
+		"EventsStatus.Oldest": false, "EventsStatus.Next": false, "EventsStatus.MaxLag": false,
 	}
 
 	// skipped has the fields that are no numbers, and those that another field has in a better

@@ -92,6 +92,18 @@ groups:
           summary: The replica behind {{ $labels.socket }} does not finish a command of instance {{ $value | printf "%.0f" }}.
           runbook: RUNBOOK.md#wirepaxosapplystalled
 
+      - alert: WirepaxosFollowerBehind
+        # A ring that has dropped no event yet may have space for many more.
+        expr: |
+          increase(wirepaxos_events_gone_total[5m]) > 0
+          or wirepaxos_events_max_lag > (wirepaxos_events_next - wirepaxos_events_oldest) / 2
+            and wirepaxos_events_oldest > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A follower of the replica behind {{ $labels.socket }} misses events, or soon will.
+          runbook: RUNBOOK.md#wirepaxosfollowerbehind
+
       - alert: WirepaxosReplicasDiffer
         # A repair may be over between two scrapes, so it counts for an hour.
         expr: |

@@ -87,6 +87,22 @@ tests:
               summary: The replica behind s does not finish a command of instance 123456789.
               runbook: RUNBOOK.md#wirepaxosapplystalled
 
+  - name: a follower falls behind by more than half a ring
+    interval: 1m
+    input_series:
+      - {series: 'wirepaxos_events_oldest{socket="s"}', values: 1000x10}
+      - {series: 'wirepaxos_events_next{socket="s"}', values: 2000x10}
+      - {series: 'wirepaxos_events_max_lag{socket="s"}', values: 400x4 600x5}
+    alert_rule_test:
+      - {alertname: WirepaxosFollowerBehind, eval_time: 4m}
+      - alertname: WirepaxosFollowerBehind
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: warning, socket: s}
+            exp_annotations:
+              summary: A follower of the replica behind s misses events, or soon will.
+              runbook: RUNBOOK.md#wirepaxosfollowerbehind
+
   - name: one replica is repaired between two scrapes, and the log of another one forks
     interval: 1m
     input_series:

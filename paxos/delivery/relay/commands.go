@@ -26,19 +26,21 @@ type command struct {
 }
 
 var commands = map[string]command{
-	"ping":    {1, (*connection).ping},
-	"hello":   {1, (*connection).hello},
-	"command": {1, func(c *connection, _ []string) { c.WriteArray(0) }},
-	"client":  {2, func(c *connection, _ []string) { c.WriteString("OK") }},
-	"select":  {2, (*connection).choose},
-	"info":    {1, func(c *connection, _ []string) { c.WriteBulkString("loading:0\r\n") }},
-	"quit":    {1, func(c *connection, _ []string) { c.quit = true; c.WriteString("OK") }},
-	"post":    {1, (*connection).hangUp},
-	"host:":   {1, (*connection).hangUp},
-	"xadd":    {5, (*connection).xadd},
-	"xlen":    {2, (*connection).xlen},
-	"xrange":  {4, (*connection).xrange},
-	"xread":   {4, (*connection).xread},
+	"ping":      {1, (*connection).ping},
+	"hello":     {1, (*connection).hello},
+	"command":   {1, func(c *connection, _ []string) { c.WriteArray(0) }},
+	"client":    {2, func(c *connection, _ []string) { c.WriteString("OK") }},
+	"select":    {2, (*connection).choose},
+	"info":      {1, func(c *connection, _ []string) { c.WriteBulkString("loading:0\r\n") }},
+	"quit":      {1, func(c *connection, _ []string) { c.quit = true; c.WriteString("OK") }},
+	"post":      {1, (*connection).hangUp},
+	"host:":     {1, (*connection).hangUp},
+	"xadd":      {5, (*connection).xadd},
+	"xinfo":     {2, (*connection).xinfo},
+	"xrevrange": {4, (*connection).xrevrange},
+	"xlen":      {2, (*connection).xlen},
+	"xrange":    {4, (*connection).xrange},
+	"xread":     {4, (*connection).xread},
 }
 
 // answer runs a command, whose name may have any case.
@@ -112,7 +114,7 @@ func (c *connection) xadd(args []string) {
 	defer end()
 	c.relay.lock.RLock()
 	position, err := c.relay.log.Submit(ctx, []byte(args[4]))
-	history := c.relay.log.History()
+	history := c.relay.log.HistoryBefore(position + 1)
 	c.relay.lock.RUnlock()
 	switch {
 	case errors.Is(err, delivery.NotApplied):
@@ -138,6 +140,14 @@ func (c *connection) xlen(args []string) {
 }
 
 func (c *connection) xrange(args []string) {
+	c.answerRange(args, func(from, until bound, count int) (found, error) {
+		return c.relay.read(from, until, count, false)
+	})
+}
+
+// answerRange answers a command with the arguments key start end [COUNT n].
+func (c *connection) answerRange(args []string,
+	read func(from, until bound, count int) (found, error)) {
 	count := -1
 	if len(args) == 6 && strings.EqualFold(args[4], "count") {
 		var err error
@@ -161,7 +171,7 @@ func (c *connection) xrange(args []string) {
 	case args[1] != stream:
 		c.WriteArray(0)
 	default:
-		found, err := c.relay.read(from, until, count, false)
+		found, err := read(from, until, count)
 		if err != nil {
 			c.WriteError(err.Error())
 			return

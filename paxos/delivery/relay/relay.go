@@ -127,7 +127,6 @@ func (r *Relay) follow(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		next.Expect(0) // each client's id names its own history
 		r.lock.Lock()
 		old := r.log
 		r.log = next
@@ -143,22 +142,35 @@ func (r *Relay) end() bound {
 	r.lock.RLock()
 	defer r.lock.RUnlock()
 	_, next := r.log.Bounds()
-	return bound{next, r.log.History()}
+	return bound{next, r.log.HistoryBefore(next)}
 }
 
-// wait returns when a position may be read, when the context ends, and sometimes spuriously. Any
-// number of goroutines may wait, and one thread sleeps for all of them.
-func (r *Relay) wait(ctx context.Context, position uint64) {
+// extent is what a read depends on.
+type extent struct {
+	log            *delivery.Log
+	next, revision uint64
+}
+
+func (r *Relay) extent() extent {
+	r.lock.RLock()
+	defer r.lock.RUnlock()
+	_, next := r.log.Bounds()
+	return extent{r.log, next, r.log.Revision()}
+}
+
+// wait returns when the log differs from what was seen, when the context ends, and sometimes
+// spuriously. Any number of goroutines may wait, and one thread sleeps for all of them.
+func (r *Relay) wait(ctx context.Context, seen extent) {
 	r.sleeping.Lock()
 	if r.arrived == nil {
 		r.arrived = make(chan struct{})
-		next := r.end().position
-		r.running.Go(func() { r.sleep(next) })
+		now := r.extent()
+		r.running.Go(func() { r.sleep(now) })
 	}
 	arrived := r.arrived
 	r.sleeping.Unlock()
-	if r.end().position > position {
-		return // the value arrived before sleep began to wait
+	if r.extent() != seen {
+		return // the news arrived before sleep began to wait
 	}
 	select {
 	case <-arrived:
@@ -166,11 +178,13 @@ func (r *Relay) wait(ctx context.Context, position uint64) {
 	}
 }
 
-// sleep blocks until position is readable or the log ends, then wakes all callers of wait.
-func (r *Relay) sleep(position uint64) {
+// sleep blocks until the log has changed or ended, then wakes all callers of wait.
+func (r *Relay) sleep(from extent) {
 	r.lock.RLock()
 	ended := r.log.Ended()
-	_ = r.log.Wait(r.ctx, position) // the waiters check for themselves
+	if r.log == from.log {
+		_ = r.log.WaitForNews(r.ctx, from.next, from.revision) // the waiters check for themselves
+	}
 	r.lock.RUnlock()
 	if ended { // avoid spinning until the next log is opened
 		time.Sleep(pollInterval)

@@ -204,6 +204,12 @@ func TestCommands(t *testing.T) {
 		{"XRANGE log - + COUNT 1", "[[0-H [v one]]]"},
 		{"XRANGE log x +", "-ERR Invalid stream ID specified as stream command argument"},
 		{"XRANGE other - +", "[]"},
+		{"XREVRANGE log + - COUNT 2", "[[2-H [v three]] [1-H [v two]]]"},
+		{"XREVRANGE log (2-H 1", "[[1-H [v two]]]"},
+		{"XINFO STREAM log", "[length :3 last-generated-id 2-H max-deleted-entry-id 0-0 " +
+			"entries-added :3 recorded-first-entry-id 0-H groups :0 first-entry [0-H [v one]] " +
+			"last-entry [2-H [v three]]]"},
+		{"XINFO STREAM other", "-ERR no such key"},
 		{"XREAD COUNT 2 STREAMS log 0", "[[log [[0-H [v one]] [1-H [v two]]]]]"},
 		{"XREAD STREAMS log 1-H", "[[log [[2-H [v three]]]]]"},
 		{"XREAD STREAMS log $", "*-1"},
@@ -297,10 +303,11 @@ func TestStopAnswersNoBlockedRead(t *testing.T) {
 // What arrives between a read and the wait after it ends the wait.
 func TestWaitLooksAgain(t *testing.T) {
 	r := newRelay(t, newLearner(t))
+	seen := r.extent()
 	dial(t, r).expect("0-H", "XADD log * v x")
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	if r.wait(ctx, 0); ctx.Err() != nil {
+	if r.wait(ctx, seen); ctx.Err() != nil {
 		t.Error("it waits for what is there")
 	}
 }

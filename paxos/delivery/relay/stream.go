@@ -17,7 +17,6 @@ import (
 // found is the result of a read, encoded as the entries of a reply.
 type found struct {
 	count int
-	next  bound
 	reply []byte
 }
 
@@ -30,38 +29,54 @@ const maxReply = 1 << 20
 func (r *Relay) read(from, until bound, count int, partly bool) (f found, err error) {
 	r.lock.RLock()
 	defer r.lock.RUnlock()
-	f.next = from
+	if r.isOther(bound{history: until.history}) || r.isOther(from) {
+		return f, errHistory
+	}
 	var v delivery.Value
-	for f.next.position < until.position && f.count != count {
+	for at := from; at.position < until.position && f.count != count; {
 		if partly && len(f.reply) > maxReply {
 			break
 		}
-		err := r.log.Read(f.next.position, &v)
-		history := r.log.History() // only now: it is named before the first value
+		err := r.log.ReadIn(at.history, at.position, &v)
 		var lost *delivery.LostError
 		switch {
-		case delivery.Differ(from.history, history), delivery.Differ(until.history, history):
+		case err == delivery.ErrOtherHistory:
 			return f, errHistory
 		case err == nil:
-			f.next.position++
-			f.count++
-			f.reply = redcon.AppendArray(f.reply, 2)
-			f.reply = redcon.AppendBulkString(f.reply, formatID(v.Position, history))
-			f.reply = redcon.AppendArray(f.reply, 2)
-			f.reply = redcon.AppendBulkString(f.reply, field)
-			f.reply = redcon.AppendBulk(f.reply, v.Data)
+			at = bound{v.Position + 1, v.History}
+			f.add(&v)
 		case !errors.As(err, &lost):
 			return f, nil // nothing is there yet
 		case from.position == 0 && f.count == 0:
-			f.next.position = lost.Oldest
+			at = bound{position: lost.Oldest}
 		case partly && f.count > 0:
 			return f, nil
 		default:
-			return f, fmt.Errorf("LOST the entries %s to %s are not there any more: go on with %d",
-				formatID(lost.Position, history), formatID(lost.Oldest-1, history), lost.Oldest)
+			return f, r.errLost(lost.Position, lost.Oldest)
 		}
 	}
 	return f, nil
+}
+
+// isOther reports whether the log does not continue a bound. The caller holds the lock.
+func (r *Relay) isOther(b bound) bool {
+	return b.history != 0 &&
+		r.log.ReadIn(b.history, b.position, new(delivery.Value)) == delivery.ErrOtherHistory
+}
+
+// errLost returns the error for the positions below the oldest. The caller holds the lock.
+func (r *Relay) errLost(first, oldest uint64) error {
+	return fmt.Errorf("LOST the entries %s to %s are not there any more: go on with %d",
+		r.idBefore(first+1), r.idBefore(oldest), oldest)
+}
+
+func (f *found) add(v *delivery.Value) {
+	f.count++
+	f.reply = redcon.AppendArray(f.reply, 2)
+	f.reply = redcon.AppendBulkString(f.reply, formatID(v.Position, v.History))
+	f.reply = redcon.AppendArray(f.reply, 2)
+	f.reply = redcon.AppendBulkString(f.reply, field)
+	f.reply = redcon.AppendBulk(f.reply, v.Data)
 }
 
 // entries writes the result of a read, and flushes it so that large replies do not pile up.
@@ -138,6 +153,7 @@ func (c *connection) xread(args []string) {
 	defer end()
 	var f found
 	for {
+		seen := c.relay.extent()
 		if q.key == stream {
 			f, err = c.relay.read(from, bound{position: math.MaxUint64}, q.count, true)
 			if err != nil {
@@ -159,7 +175,7 @@ func (c *connection) xread(args []string) {
 			<-ctx.Done()
 			continue
 		}
-		c.relay.wait(ctx, f.next.position)
+		c.relay.wait(ctx, seen)
 	}
 	if c.protocol == 3 {
 		c.pairs(1)

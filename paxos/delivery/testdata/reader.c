@@ -81,6 +81,22 @@ static int print_events(wirepaxos *log)
 	return wirepaxos_submit(log, "x", 1, 0, &position) != WIREPAXOS_NOT_APPLIED || errno != ENOTSUP;
 }
 
+#ifdef WIREPAXOS_HAS_EXPECT
+/* Reads on from a stored position, and prints the last status and what it would store. */
+static int go_on(wirepaxos *log, const char *history, const char *position)
+{
+	wirepaxos_value v;
+	int status;
+	log->position = strtoull(position, NULL, 10);
+	wirepaxos_expect(log, strtoull(history, NULL, 10));
+	while ((status = wirepaxos_next(log, &v)) == WIREPAXOS_VALUE)
+		;
+	printf("%d %lu %lu\n", status, (unsigned long)log->position,
+	       (unsigned long)wirepaxos_history(log));
+	return 0;
+}
+#endif
+
 int main(int count, char **arguments)
 {
 	wirepaxos *log = wirepaxos_open(arguments[1], WIREPAXOS_OLDEST);
@@ -91,6 +107,10 @@ int main(int count, char **arguments)
 	}
 	if (count == 2)
 		status = read_all(log);
+#ifdef WIREPAXOS_HAS_EXPECT
+	else if (strcmp(arguments[2], "expect") == 0)
+		status = go_on(log, arguments[3], arguments[4]);
+#endif
 	else if (strcmp(arguments[2], "events") == 0)
 		status = print_events(log);
 	else

@@ -21,7 +21,7 @@ type Head struct {
 	Level   wire.Level
 	Terms   lineage.Terms
 	Roster  wire.Roster
-	Run     uint64 // of a cluster in memory; 0: it is not known
+	Run     uint64 // paxos.Learner.Run
 }
 
 // The second word of an entry is one of these marks, or a lower number: instance or time.

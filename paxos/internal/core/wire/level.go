@@ -58,6 +58,10 @@ const LevelEvents = 9
 // LevelLongCalls is the library level from which a value with calls may exceed a packet.
 const LevelLongCalls = 10
 
+// LevelRuns is the library level from which learners take the mark of a run, and a snapshot may
+// have events.
+const LevelRuns = 10
+
 // AnyLevel, as a component of a Level, means that every feature level is supported. It is for a
 // learner that has no application or only forwards values.
 const AnyLevel uint32 = 1<<32 - 1

@@ -24,6 +24,10 @@ const (
 	maxRefreshNs = probeNs / 4
 	// maxFollowTimeouts is how many requests a replica may leave unanswered.
 	maxFollowTimeouts = 3
+	// turnNs is how much each further follower of a Caller may delay a reply.
+	turnNs = 200_000
+	// PlaceNs is how long a follower of new events waits for its position.
+	PlaceNs = 5 * probeNs
 	// refusalGraceNs is how long a follower that was refused waits for replicas that do not answer.
 	refusalGraceNs = 3 * probeNs
 )
@@ -34,15 +38,19 @@ type Follower struct {
 	c  *Caller
 	id uint32
 
-	history uint64 // 0: it is not known yet
+	history uint64 // of the event that Next has returned last; 0: it is not known yet
 	index   uint64 // of the event that Next returns next
 	pieces  []byte // what Next has left of the frame below taken
 	long    []byte // the start of an event that has several pieces
+
+	placeBy   paxos.Time // for an index that is Newest; 0: the follower has not stepped yet
+	wasPlaced bool       // since the last call of Next
 
 	// Frames from taken to filled are in order. Some of those up to sent may have arrived too.
 	frames              [followFrames]eventFrame
 	taken, filled, sent uint32
 	at                  cursor // behind the frames below filled
+	atHistory           uint64 // of the last of them
 
 	peer      int // -1: there is none
 	round     uint32
@@ -66,23 +74,26 @@ type Follower struct {
 type eventFrame struct {
 	arrived bool
 	start   cursor
+	history uint64
 	length  int
 	pieces  [MaxValue - followHeadSize]byte
 }
 
 // refusals is what a follower has heard since a replica last served it.
 type refusals struct {
-	of     [MaxPeers]Supply // supplyBusy also stands for silence
-	worst  Supply           // the highest of KeepsNone and above
-	since  paxos.Time       // the first of those
-	oldest uint64           // the oldest event of any replica that said Gone
+	of    [MaxPeers]Supply // supplyBusy also stands for silence
+	worst Supply           // the highest of KeepsNone and above
+	since paxos.Time       // the first of those
+
+	// The oldest event of any replica that said Gone.
+	oldest, oldestHistory uint64
 }
 
 // Follow begins to follow the events from an index on. history may be 0, for any.
 func (c *Caller) Follow(history, index uint64) *Follower {
 	c.follows++
 	f := &Follower{c: c, id: c.follows, history: history, index: index, at: cursor{index: index},
-		peer: -1}
+		atHistory: history, peer: -1}
 	c.followers = append(c.followers, f)
 	return f
 }
@@ -101,18 +112,27 @@ func (f *Follower) Position() (history, index uint64) { return f.history, f.inde
 
 // Ready reports whether Next or Failure may have something new.
 func (f *Follower) Ready() bool {
-	return len(f.pieces) > 0 || f.taken != f.filled || f.failure != 0
+	return len(f.pieces) > 0 || f.taken != f.filled || f.failure != 0 || f.wasPlaced
 }
 
-// Failure returns why no event follows those that have arrived, or 0. With Gone, oldest is the
-// oldest event that a replica has.
-func (f *Follower) Failure() (why Supply, oldest uint64) { return f.failure, f.refusals.oldest }
+// IsPlaced reports whether the follower has an index other than Newest, or has failed. The first
+// event of a follower of new ones lies between Follow and that moment.
+func (f *Follower) IsPlaced() bool { return f.index != Newest || f.failure != 0 }
+
+// Failure returns why no event follows those that have arrived, or 0.
+func (f *Follower) Failure() Supply { return f.failure }
+
+// Oldest returns, after the failure Gone, the position of the oldest event that a replica has.
+func (f *Follower) Oldest() (history, index uint64) {
+	return f.refusals.oldestHistory, f.refusals.oldest
+}
 
 // Served reports whether a replica answers the follower.
 func (f *Follower) Served() bool { return f.peer >= 0 && f.timeouts <= 1 }
 
 // Next returns the next event, if it has arrived. The event is valid until the next call.
 func (f *Follower) Next() (event []byte, ok bool) {
+	f.wasPlaced = false
 	for len(f.pieces) > 0 || f.taken != f.filled {
 		if len(f.pieces) == 0 {
 			frame := &f.frames[f.taken%followFrames]
@@ -128,6 +148,7 @@ func (f *Follower) Next() (event []byte, ok bool) {
 		}
 		if ends {
 			f.long = f.long[:0]
+			f.history = f.frames[(f.taken-1)%followFrames].history
 			f.index++
 			return event, true
 		}
@@ -157,7 +178,8 @@ func (f *Follower) deadline() paxos.Time {
 }
 
 func (f *Follower) timeout() paxos.Time {
-	return f.c.cfg.Retry + 2*min(f.c.peers[f.peer].rtt, probeNs/2)
+	turns := paxos.Time(len(f.c.followers)-1) * turnNs
+	return f.c.cfg.Retry + 2*min(f.c.peers[f.peer].rtt, probeNs/2) + turns
 }
 
 // step sends the request that is due, if there is one.
@@ -165,6 +187,14 @@ func (f *Follower) step() {
 	now := f.c.now
 	if now < f.deadline() {
 		return
+	}
+	if f.index == Newest {
+		f.placeBy = cmp.Or(f.placeBy, now+PlaceNs)
+		if now >= f.placeBy {
+			f.leave()
+			f.failure = Unplaced
+			return
+		}
 	}
 	isTimeout := now >= f.dueAt && f.timeouts > 0
 	if isTimeout {
@@ -280,7 +310,7 @@ func (f *Follower) ask(credit int) {
 	}
 	f.askedAt = c.now
 	h := followHead{follower: f.id, round: f.round, number: f.filled, credit: uint16(credit),
-		history: f.history, cursor: f.at}
+		supply: provesPast, history: f.atHistory, cursor: f.at}
 	if c.peers[f.peer].aead != nil {
 		c.send(f.peer, typeFollow, 0, h.append(c.out[:headerSize]))
 	}
@@ -301,10 +331,10 @@ func (c *Caller) readBundle(bodies []byte, peer int) {
 // readEvents passes the body of an Events frame to its follower.
 func (c *Caller) readEvents(body []byte, peer int) {
 	h, pieces, ok := parseFollow(body)
-	for _, f := range c.followers {
-		if ok && len(body) <= MaxValue && f.id == h.follower && f.peer == peer {
-			f.receive(&h, pieces)
-		}
+	i, found := slices.BinarySearchFunc(c.followers, h.follower,
+		func(f *Follower, id uint32) int { return cmp.Compare(f.id, id) })
+	if ok && len(body) <= MaxValue && found && c.followers[i].peer == peer {
+		c.followers[i].receive(&h, pieces)
 	}
 }
 
@@ -319,16 +349,16 @@ func (f *Follower) receive(h *followHead, pieces []byte) {
 		f.takeRefusal(h)
 		return
 	}
-	if f.history != 0 && h.history != f.history {
-		return // the replica repeats the history of the request
-	}
 	now := f.c.now
-	f.history = h.history
+	if f.atHistory == 0 && h.number == f.filled {
+		f.history = h.history
+		f.atHistory = h.history
+	}
 	f.timeouts = 0
 	f.refusals = refusals{}
-	f.pause = min(max(4*f.pause, f.timeout()), maxRefreshNs)
-	if f.index == Newest && h.number == f.filled {
-		f.index, f.at = h.index, h.cursor
+	f.pause = max(min(4*f.pause, maxRefreshNs), f.timeout())
+	if f.index == Newest && h.index != Newest && h.number == f.filled {
+		f.place(h)
 	}
 	sent := h.number
 	if h.supply == supplyEvents {
@@ -347,10 +377,20 @@ func (f *Follower) receive(h *followHead, pieces []byte) {
 	f.dueAt = min(now+f.pause, f.askedAt+probeNs)
 }
 
+// place takes the position that a replica has chosen for a follower of new events.
+func (f *Follower) place(h *followHead) {
+	f.index = h.index
+	f.at = h.cursor
+	f.history = h.history
+	f.atHistory = h.history
+	f.wasPlaced = true
+}
+
 func (f *Follower) takeRefusal(h *followHead) {
 	r := &f.refusals
 	if h.supply == Gone && (r.oldest == 0 || h.index < r.oldest) {
 		r.oldest = h.index
+		r.oldestHistory = h.history
 		f.history = cmp.Or(f.history, h.history)
 	}
 	if h.supply >= KeepsNone {
@@ -366,6 +406,7 @@ func (f *Follower) takeRefusal(h *followHead) {
 func (f *Follower) keep(h *followHead, pieces []byte) {
 	frame := &f.frames[h.number%followFrames]
 	frame.arrived, frame.start = true, h.cursor
+	frame.history = h.history
 	frame.length = copy(frame.pieces[:], pieces)
 	for f.filled != f.sent && f.frames[f.filled%followFrames].arrived {
 		frame = &f.frames[f.filled%followFrames]
@@ -375,6 +416,7 @@ func (f *Follower) keep(h *followHead, pieces []byte) {
 			return // it counts as lost
 		}
 		f.at, f.lostAt = end, 0
+		f.atHistory = frame.history
 		f.filled++
 		f.c.lengths.noteArrival(frame.length)
 		f.grow()

@@ -25,13 +25,28 @@ const (
 	KeepsNone    // it keeps no events
 	Withheld     // the cluster's library level is too low for events
 	Gone         // the event is older than the replica's oldest
-	OtherHistory // the index counts in another cluster or run
+	OtherHistory // the index counts in another cluster or run, or a restore has lost it
+
+	// Unplaced ends a follower of new events that no replica has placed in time. It is never sent.
+	Unplaced
 )
+
+// provesPast is the supply of a request whose history changes with the runs of its events. A
+// follower of release 0.11.0 keeps one history, which therefore proves only the cluster.
+const provesPast = supplyWaiting
 
 // cursor is a place in the events: a byte of one of them.
 type cursor struct {
 	index  uint64
 	offset uint32
+}
+
+// end returns the number of events of which a follower at the cursor has some bytes.
+func (c cursor) end() uint64 {
+	if c.offset > 0 {
+		return c.index + 1
+	}
+	return c.index
 }
 
 // followHead is the body of a Follow frame, and begins that of an Events frame.
@@ -40,8 +55,8 @@ type followHead struct {
 	round    uint32 // counts how often the follower has gone back
 	number   uint32 // of the frame of events that begins at the cursor
 	credit   uint16 // in a request: so many frames from number on are welcome; 0 ends it
-	supply   Supply // in a reply
-	history  uint64 // 0: it is not known
+	supply   Supply // in a request: provesPast, or 0
+	history  uint64 // of the frame's events, or else of those before the cursor; 0: not known
 	cursor
 }
 

@@ -4,12 +4,18 @@ import (
 	"bytes"
 	"slices"
 	"testing"
+
+	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/runs"
 )
 
 // keptEvents is the events of a fakeReplica.
 type keptEvents struct {
-	oldest, next, history uint64
-	refusal               Supply
+	oldest, next uint64
+	runs         runs.Table
+	refusal      Supply
+	reads        uint64
+	isBehind     bool // the reads do not end
 }
 
 // eventOf returns an event whose length and bytes tell its index. Some have the greatest length.
@@ -26,9 +32,21 @@ func eventOf(index uint64) []byte {
 }
 
 func (k *keptEvents) Refusal() Supply               { return k.refusal }
-func (k *keptEvents) History() uint64               { return k.history }
+func (k *keptEvents) Runs() *runs.Table             { return &k.runs }
 func (k *keptEvents) Bounds() (oldest, next uint64) { return k.oldest, k.next }
 func (k *keptEvents) Await()                        {}
+
+func (k *keptEvents) Sync() uint64 {
+	k.reads++
+	return k.reads
+}
+
+func (k *keptEvents) Synced() uint64 {
+	if k.isBehind {
+		return 0
+	}
+	return k.reads
+}
 
 func (k *keptEvents) Part(index uint64, offset, n int) ([]byte, int, bool) {
 	event := eventOf(index)
@@ -45,7 +63,7 @@ type eventRig struct {
 func newEventRig(t *testing.T, callers int) *eventRig {
 	r := &eventRig{rig: newRig(t, callers), t: t}
 	for i, f := range r.replicas {
-		r.kept[i].history = 6
+		r.kept[i].runs.Base = 6
 		f.ServeEvents(&r.kept[i])
 	}
 	return r
@@ -218,7 +236,8 @@ func TestFollowerAsksAllReplicas(t *testing.T) {
 
 		f := r.callers[0].Follow(6, 9)
 		steps := r.follow(f)
-		if why, oldest := f.Failure(); why != Gone || oldest != 10 || steps > 10 {
+		why, oldest := f.failure, f.refusals.oldest
+		if why != Gone || oldest != 10 || steps > 10 {
 			t.Errorf("after %d steps the failure is %d, the oldest event %d", steps, why, oldest)
 		}
 
@@ -231,7 +250,7 @@ func TestFollowerAsksAllReplicas(t *testing.T) {
 		r.replicas[has].down = true
 		f = r.callers[0].Follow(6, 10)
 		r.follow(f)
-		if why, oldest := f.Failure(); why != Gone || oldest != 90 {
+		if why, oldest := f.failure, f.refusals.oldest; why != Gone || oldest != 90 {
 			t.Errorf("without that replica the failure is %d, the oldest event %d", why, oldest)
 		}
 	}
@@ -239,7 +258,7 @@ func TestFollowerAsksAllReplicas(t *testing.T) {
 
 func TestFollowerIsRefused(t *testing.T) {
 	for want, change := range map[Supply]func(*fakeReplica, *keptEvents){
-		OtherHistory: func(_ *fakeReplica, k *keptEvents) { k.history = 10 },
+		OtherHistory: func(_ *fakeReplica, k *keptEvents) { k.runs.Base = 10 },
 		Withheld:     func(_ *fakeReplica, k *keptEvents) { k.refusal = Withheld },
 		KeepsNone:    func(f *fakeReplica, _ *keptEvents) { f.ServeEvents(nil) },
 	} {
@@ -250,7 +269,7 @@ func TestFollowerIsRefused(t *testing.T) {
 		}
 		f := r.callers[0].Follow(6, 1)
 		r.follow(f)
-		if why, _ := f.Failure(); why != want || f.index != 1 {
+		if why := f.Failure(); why != want || f.index != 1 {
 			t.Errorf("the failure is %d at event %d, want %d", why, f.index, want)
 		}
 	}
@@ -299,4 +318,115 @@ func FuzzEventsFrame(f *testing.F) {
 			_, ok = follower.Next()
 		}
 	})
+}
+
+func (r *eventRig) beginRun(history, first uint64) {
+	for i := range r.kept {
+		r.kept[i].runs.Begin(runs.Run{History: history, First: first})
+	}
+}
+
+// A follower takes the history of each run that it reaches. One that has lost events is refused.
+func TestFollowerProvesItsPast(t *testing.T) {
+	r := newEventRig(t, 1)
+	r.beginRun(10, 0)
+	r.beginRun(14, 30)
+	r.emit(60)
+	for _, c := range []struct {
+		history, index uint64
+		want           Supply
+	}{{10, 5, 0}, {10, 30, 0}, {10, 31, OtherHistory}, {18, 5, OtherHistory}, {6, 45, 0}} {
+		f := r.callers[0].Follow(c.history, c.index)
+		r.follow(f)
+		if history, _ := f.Position(); f.failure != c.want || (c.want == 0 && history != 14) {
+			t.Errorf("%+v ends with %d in history %d", c, f.failure, history)
+		}
+	}
+}
+
+// A follower that has a piece of a lost event must not get the rest of another.
+func TestPieceOfALostEventIsRefused(t *testing.T) {
+	r := newEventRig(t, 1)
+	r.beginRun(10, 0)
+	r.beginRun(14, 199)
+	r.emit(200)
+	f := r.callers[0].Follow(10, 199)
+	f.at.offset = 1000
+	r.follow(f)
+	if f.failure != OtherHistory {
+		t.Errorf("it ends with %d", f.failure)
+	}
+}
+
+// A replica that is cut off may not know the latest run.
+func TestStalledReplicaRefusesNoRun(t *testing.T) {
+	r := newEventRig(t, 1)
+	for _, replica := range r.replicas {
+		replica.stalled = true
+	}
+	f := r.callers[0].Follow(14, 0)
+	r.run(2 * refusalGraceNs / stepNs)
+	r.beginRun(14, 0)
+	r.emit(5)
+	r.mustFollow(f)
+}
+
+func TestNewEventsFollowARead(t *testing.T) {
+	r := newEventRig(t, 1)
+	for i := range r.kept {
+		r.kept[i].isBehind = true
+	}
+	f, late := r.callers[0].Follow(0, Newest), r.callers[0].Follow(0, Newest)
+	r.run(100)
+	late.placeBy = r.now
+	r.run(maxRefreshNs / stepNs)
+	if f.IsPlaced() || late.failure != Unplaced {
+		t.Fatalf("without a read one follower is at %d, and one ends with %d", f.index,
+			late.failure)
+	}
+	r.emit(7)
+	for i := range r.kept {
+		r.kept[i].isBehind = false
+	}
+	r.run(2)
+	if f.index != 7 {
+		t.Errorf("after the read the follower is at %d", f.index)
+	}
+}
+
+// The requests of many followers wait behind each other, which is no loss.
+func TestManyFollowersRepeatNoRequest(t *testing.T) {
+	const followers = 1000
+	r := newEventRig(t, 1)
+	for range followers {
+		r.callers[0].Follow(0, 0)
+	}
+	r.run(2)
+	since := len(r.seen)
+	r.frozen = true
+	r.run(100e6 / stepNs)
+	r.callers[0].Step(r.now)
+	if n := r.framesOf(since, typeFollow); n > 0 {
+		t.Errorf("%d requests are repeated", n)
+	}
+}
+
+func TestCallerIsStrandedByAnotherCluster(t *testing.T) {
+	for replaced, want := range map[int]paxos.Time{3: 3 * probeNs, 1: strandedNs + 3*probeNs} {
+		r := newRig(t, 1)
+		c := r.callers[0]
+		for i, f := range r.replicas {
+			f.down = i >= replaced
+			f.Server = NewServer(f, f.store, 8, 1, r.keys, 1500)
+		}
+		for began := r.now; !c.Stranded(); r.run(1) {
+			r.now += 100 * stepNs
+			if r.now-began > want {
+				t.Fatalf("with %d other replicas the caller still waits", replaced)
+			}
+		}
+		if replaced == 1 && r.now < strandedNs {
+			t.Error("the caller does not wait for the silent replicas")
+		}
+	}
 }

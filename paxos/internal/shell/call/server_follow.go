@@ -1,10 +1,12 @@
 package call
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/internal/core/runs"
 	"wirepaxos/paxos/internal/core/wire"
 )
 
@@ -24,24 +26,30 @@ const (
 type Events interface {
 	// Refusal returns KeepsNone, Withheld or 0. The other methods are called only after 0.
 	Refusal() Supply
-	// History returns the id of the history that indexes count in, or 0 if that is not known.
-	History() uint64
 	// Bounds returns the index of the oldest event, and that of the next one to come.
 	Bounds() (oldest, next uint64)
+	// Runs returns the table that covers the events of an earlier Bounds.
+	Runs() *runs.Table
 	// Part returns up to n bytes of an event from an offset on, and the event's length. ok is false
 	// if the event is gone. part is valid until the next call.
 	Part(index uint64, offset, n int) (part []byte, length int, ok bool)
 	// Await has the next event wake the loop.
 	Await()
+	// Sync asks for a linearizable read, and returns its number. The end of one wakes the loop.
+	Sync() (number uint64)
+	// Synced returns the number of the last such read that Bounds reflects.
+	Synced() (number uint64)
 }
 
 // feeds is the followers of a replica.
 type feeds struct {
-	events Events // nil: the replica keeps none
-	byKey  map[feedKey]*feed
-	all    []*feed
-	turn   int    // in all
-	wanted uint64 // the lowest index of a feed with credit; math.MaxUint64: none has any
+	events   Events // nil: the replica keeps none
+	byKey    map[feedKey]*feed
+	all      []*feed
+	turn     int    // in all
+	wanted   uint64 // the lowest index of a feed with credit; math.MaxUint64: none has any
+	syncing  uint64 // the lowest feed.sync; 0: no feed waits for a read
+	refusals [OtherHistory + 1]uint64
 }
 
 type feedKey struct {
@@ -55,6 +63,8 @@ type feed struct {
 	caller  uint64
 	limit   uint32 // frames below this number may be sent
 	heardAt paxos.Time
+	proves  bool   // see provesPast
+	sync    uint64 // the read that places it, while its index is Newest; 0: there is none
 }
 
 func (f *feed) hasCredit() bool { return isBefore(f.number, f.limit) }
@@ -82,22 +92,29 @@ func (s *Server) follow(c *served, body []byte) paxos.Drop {
 	}
 	if f == nil {
 		h.supply = supplyBusy
+		s.feeds.refusals[supplyBusy]++
 		s.sendHead(c, h)
 		return paxos.DropNone
 	}
 	if f.heardAt == 0 || f.round != h.round {
 		f.followHead, f.limit = h, h.number
+		f.proves = h.supply == provesPast
 	}
 	if limit := h.number + uint32(h.credit); isBefore(f.limit, limit) {
 		f.limit = limit
 	}
 	f.heardAt = max(c.heardAt, 1)
+	s.confirm(c, f)
+	return paxos.DropNone
+}
+
+// confirm tells a follower where its feed stands, or why that cannot go on.
+func (s *Server) confirm(c *served, f *feed) {
 	if s.mayFeed(c, f, s.host.State().Flags) {
 		f.supply = supplyWaiting
 		s.sendHead(c, f.followHead)
 		s.feeds.wanted = min(s.feeds.wanted, f.index)
 	}
-	return paxos.DropNone
 }
 
 // mayFeed reports whether the replica has a follower's next event, or will have it. If not, it
@@ -108,6 +125,7 @@ func (s *Server) mayFeed(c *served, f *feed, flags Flags) bool {
 		return true
 	}
 	f.supply = refusal
+	s.feeds.refusals[refusal]++
 	s.sendHead(c, f.followHead)
 	s.feeds.remove(f)
 	return false
@@ -125,21 +143,95 @@ func (fs *feeds) refusalOf(f *feed, flags Flags) Supply {
 	if refusal := fs.events.Refusal(); refusal != 0 {
 		return refusal
 	}
-	oldest, next := fs.events.Bounds()
-	history := fs.events.History()
-	if f.history == 0 {
-		f.history = history
+	if f.index == Newest && !fs.isSynced(f) {
+		return 0
 	}
-	switch {
-	case history != 0 && history != f.history:
+	oldest, next := fs.events.Bounds()
+	t := fs.events.Runs()
+	var proved uint64
+	if f.proves && f.index != Newest {
+		proved = f.end()
+	}
+	switch verdict := t.Check(f.history, proved); {
+	case verdict == runs.Unknown && flags&Stalled != 0:
+		return supplyBusy // the replica may have yet to reach that run
+	case verdict != runs.Continues:
 		return OtherHistory
 	case f.index == Newest:
-		f.cursor = cursor{index: next}
+		f.moveTo(next, t)
 	case f.index < oldest:
-		f.cursor = cursor{index: oldest}
+		f.moveTo(oldest, t)
 		return Gone
+	case f.history == 0:
+		f.moveTo(f.index, t)
 	}
 	return 0
+}
+
+// moveTo sets a feed's cursor, and the history that proves the events before that.
+func (f *feed) moveTo(index uint64, t *runs.Table) {
+	if index != f.index {
+		f.cursor = cursor{index: index}
+	}
+	switch {
+	case f.proves:
+		f.history = t.Before(index)
+	case f.history == 0:
+		f.history = t.Base
+	}
+}
+
+// isSynced reports whether the replica has applied all that was answered before a feed began. A
+// follower of release 0.11.0 does not wait for its position, so a later one would lose it more.
+func (fs *feeds) isSynced(f *feed) bool {
+	if !f.proves {
+		return true
+	}
+	if f.sync == 0 {
+		f.sync = fs.events.Sync()
+		fs.syncing = cmp.Or(fs.syncing, f.sync)
+	}
+	return fs.events.Synced() >= f.sync
+}
+
+// placeFeeds places the followers of new events whose read has ended.
+func (s *Server) placeFeeds() {
+	fs := &s.feeds
+	synced := fs.events.Synced()
+	fs.syncing = 0
+	for _, f := range slices.Clone(fs.all) {
+		switch c := s.byCaller[f.caller]; {
+		case f.index != Newest || c == nil || c.aead == nil:
+		case f.sync <= synced:
+			s.confirm(c, f)
+		default:
+			fs.syncing = f.sync
+		}
+	}
+}
+
+func (fs *feeds) mayPlace() bool { return fs.syncing != 0 && fs.events.Synced() >= fs.syncing }
+
+// FollowerStatus describes the followers of a replica.
+type FollowerStatus struct {
+	Followers int
+	MaxLag    uint64 // events that the replica has yet to send to one of them
+
+	// Refusals so far.
+	Gone, OtherHistory, Busy uint64
+}
+
+// Followers describes the server's followers.
+func (s *Server) Followers() FollowerStatus {
+	fs := &s.feeds
+	status := FollowerStatus{Followers: len(fs.all), Gone: fs.refusals[Gone],
+		OtherHistory: fs.refusals[OtherHistory], Busy: fs.refusals[supplyBusy]}
+	for _, f := range fs.all {
+		if _, next := fs.events.Bounds(); f.index < next {
+			status.MaxLag = max(status.MaxLag, next-f.index)
+		}
+	}
+	return status
 }
 
 func (s *Server) sendHead(c *served, h followHead) {
@@ -181,6 +273,9 @@ func (fs *feeds) sweep(now paxos.Time) {
 // EventsDue reports whether SendEvents has work. If not, the next event wakes the loop.
 func (s *Server) EventsDue() bool {
 	fs := &s.feeds
+	if fs.mayPlace() {
+		return true
+	}
 	if len(fs.all) == 0 || fs.wanted == math.MaxUint64 {
 		return false
 	}
@@ -195,6 +290,10 @@ func (s *Server) SendEvents() (frames int) {
 		return 0
 	}
 	fs := &s.feeds
+	if fs.mayPlace() {
+		s.placeFeeds()
+		frames++
+	}
 	flags := s.host.State().Flags
 	_, next := fs.events.Bounds()
 	for passed := 0; passed < len(fs.all) && frames < eventFrames; passed++ {
@@ -243,6 +342,11 @@ func (s *Server) sendEvents(c *served, f *feed, next uint64) (bodies int) {
 func (s *Server) appendEvents(f *feed, next uint64) {
 	end := len(s.out) + s.maxBody()
 	f.supply = supplyEvents
+	if f.proves { // a body has the events of one run
+		history, runEnd := s.feeds.events.Runs().Of(f.index)
+		f.history = history
+		next = min(next, runEnd)
+	}
 	s.out = f.append(s.out)
 	empty := len(s.out)
 	for f.index < next {
