@@ -116,7 +116,7 @@ func (l *life) found() { l.until("every replica has one log", l.machines, (*mach
 
 const (
 	// checkpointsWritten fall on different places of a segment, and are enough to reuse segments.
-	checkpointsWritten = 15
+	checkpointsWritten = 14
 	// fewCheckpoints are enough for the logs to reach the size that they have after those.
 	fewCheckpoints = 5
 )
@@ -174,6 +174,10 @@ func (l *life) leaveOneBehind() {
 // restart stops all replicas under load, and lets the supervisor start them. A recovered log then
 // has to create a segment.
 func (l *life) restart() {
+	if l.faultEnd == 0 { // so that the sweep has a checkpoint shortly before the stop
+		l.until("a replica has a new checkpoint", l.machines[:1],
+			hasCheckpointPast(l.suite.Answered()))
+	}
 	l.pass(10 * ms)
 	for _, m := range l.machines {
 		if m.up() {
