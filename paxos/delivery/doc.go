@@ -11,11 +11,12 @@
 //  3. A submitter locks a tray, its own array of submission slots (cells), and puts values there.
 //     The loop submits them to the cluster and writes the answer into the cell: the position, or
 //     that it is not known (submissions.go, submit.go).
-//  4. Close tells all others that the log has ended, and removes the file. A learner that was
-//     killed leaves it, and continues it after the restart.
+//  4. In memory, Close tells all others that the log has ended, and removes the file. A learner on
+//     disk leaves it, and aligns it with the state of its next start (align.go). It also keeps the
+//     values in its state directory, for a start after a reboot (archive.go).
 //
-// A position counts in a history, which a disaster recovery or a new run ends (history.go). The
-// events of a service are published in a log of the same kind (events.go).
+// A position proves its past by its history (history.go, proof.go). The events of a service are
+// published in a log of the same kind (events.go).
 //
 // LAYOUT.md describes the file byte by byte. Programs in C and C++ include wirepaxos.h.
 package delivery

@@ -143,9 +143,9 @@
 // and Tick.Emit. Each has an EventPosition, which is the same on every replica. Adding events to a
 // running service needs a feature level: see "Upgrades".
 //
-// A replica with Config.Events keeps its latest events in a ring in shared memory, also across its
-// restart. Processes of its machine read that with package delivery. Client.Follow and
-// Stream.Follow get the events on any host, once and in order, from whichever replica has them.
+// A replica with Config.Events keeps its latest events in a ring in shared memory, and with storage
+// "wal" on disk too. Processes of its machine read the ring with package delivery. Client.Follow
+// and Stream.Follow get the events on any host, once and in order, from any replica that has them.
 //
 // No replica waits for a follower. One that is too late gets ErrGap, and starts again from the
 // state and the position that Client.QueryPosition returns. (docs/events.md)
@@ -251,7 +251,7 @@ package replica
 //	deadlines       deadline.go, clock.go
 //	remote clients  dial.go, client.go, pending.go; on the replica calls.go, apply_calls.go,
 //	                queries.go
-//	events          events.go; followers in events_client.go, events_stream.go
+//	events          events*.go; followers in events_client.go, events_stream.go
 //	on disk         database.go, stuck.go
 //	on the loop     share.go, guest.go
 //	stalls          stall.go, diagnose.go

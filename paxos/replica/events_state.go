@@ -9,7 +9,7 @@ import (
 	"wirepaxos/paxos/internal/core/wire"
 )
 
-// The events' part of a checkpoint, a snapshot or a digest. WIRE.md, "A replica's checkpoint".
+// The events' part of a checkpoint, a snapshot or a digest. wal/FORMAT.md, "Events".
 
 // The part begins with one of these markers, and the number of events. A checkpoint without events
 // has the callers or a part of a command there, and no part has the length in the last four bytes.

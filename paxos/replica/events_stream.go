@@ -14,8 +14,8 @@ type streamEvents struct {
 }
 
 // Follow is Client.Follow for a thread that polls. Cycle calls handle for each event from a
-// position on, once and in order. That takes no lock, and allocates only for the first event that
-// exceeds a packet. The event's data is valid until handle returns.
+// position on, once and in order. That takes no lock, and allocates only until it has had its
+// usual load. The event's data is valid until handle returns.
 //
 // An error is one of Subscription.Next, and ends the subscription but not the stream. handle may
 // call any method but Cycle and Drain. A stream has one subscription: Follow replaces the last one,

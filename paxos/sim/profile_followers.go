@@ -15,6 +15,7 @@ import (
 //     replica those, since a start does not emit them again.
 //   - A follower of new events gets none of a write that was answered before it began, and all of
 //     those that follow its start.
+//   - The history of new events stays the same while a node runs.
 
 const (
 	rebootsOfAll     = "reboots of all"
@@ -146,7 +147,12 @@ func (h *history) checkRings() {
 
 // followBehindACut has a caller follow the new events while a member that it may ask lags.
 func (h *history) followBehindACut(c *caller) {
+	h.w.pass(2 * s) // all have heard the leader
+	if h.w.over() {
+		return
+	}
 	v := pick(&h.random, h.members...)
+	history := v.app.ring.Runs().Latest()
 	h.note("partitions", v)
 	h.eachLink(v.machine, h.w.net.Cut)
 	h.pause(300 * ms)
@@ -154,6 +160,9 @@ func (h *history) followBehindACut(c *caller) {
 	h.pause(1 * s)
 	h.eachLink(v.machine, h.w.net.Heal)
 	h.heal("a partition")
+	if v.app.ring.Runs().Latest() != history {
+		h.w.suite.Fail("events", "the history has changed, and no node was down")
+	}
 }
 
 func (c *caller) followNew() {

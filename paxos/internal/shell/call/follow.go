@@ -12,8 +12,9 @@ import (
 // frames, and goes back to its cursor when one is lost, as in Go-Back-N. PROTOCOL.md, "Events".
 
 const (
-	// followFrames is the size of a Follower's buffer, and so bounds its window.
-	followFrames = 256
+	// followFrames is the first size of a Follower's buffer, which bounds its window. The buffers
+	// of a Caller may grow to maxFollowFrames together.
+	followFrames, maxFollowFrames = 256, 2048
 	// A new follower's window, and the one that losses leave it.
 	firstFollowWindow, minFollowWindow = 16, 2
 
@@ -47,7 +48,7 @@ type Follower struct {
 	wasPlaced bool       // since the last call of Next
 
 	// Frames from taken to filled are in order. Some of those up to sent may have arrived too.
-	frames              [followFrames]eventFrame
+	frames              []eventFrame // their number is a power of two
 	taken, filled, sent uint32
 	at                  cursor // behind the frames below filled
 	atHistory           uint64 // of the last of them
@@ -93,7 +94,7 @@ type refusals struct {
 func (c *Caller) Follow(history, index uint64) *Follower {
 	c.follows++
 	f := &Follower{c: c, id: c.follows, history: history, index: index, at: cursor{index: index},
-		atHistory: history, peer: -1}
+		atHistory: history, peer: -1, frames: make([]eventFrame, followFrames)}
 	c.followers = append(c.followers, f)
 	return f
 }
@@ -135,7 +136,7 @@ func (f *Follower) Next() (event []byte, ok bool) {
 	f.wasPlaced = false
 	for len(f.pieces) > 0 || f.taken != f.filled {
 		if len(f.pieces) == 0 {
-			frame := &f.frames[f.taken%followFrames]
+			frame := f.frame(f.taken)
 			f.pieces = frame.pieces[:frame.length]
 			f.taken++
 			continue
@@ -148,7 +149,7 @@ func (f *Follower) Next() (event []byte, ok bool) {
 		}
 		if ends {
 			f.long = f.long[:0]
-			f.history = f.frames[(f.taken-1)%followFrames].history
+			f.history = f.frame(f.taken - 1).history
 			f.index++
 			return event, true
 		}
@@ -158,7 +159,7 @@ func (f *Follower) Next() (event []byte, ok bool) {
 
 // space returns for how many frames from filled on the buffer has space. Next still uses the frame
 // below taken.
-func (f *Follower) space() int { return followFrames - 1 - int(f.filled-f.taken) }
+func (f *Follower) space() int { return len(f.frames) - 1 - int(f.filled-f.taken) }
 
 func (f *Follower) credit() int { return min(f.window, f.space()) }
 
@@ -257,7 +258,7 @@ func (f *Follower) choose() bool {
 	c, r := f.c, &f.refusals
 	f.peer = f.bestPeer()
 	if f.peer >= 0 {
-		f.window, f.threshold = firstFollowWindow, followFrames
+		f.window, f.threshold = firstFollowWindow, maxFollowFrames
 		f.timeouts, f.reorderNs = 0, minReorderNs
 		f.goBack()
 		return true
@@ -288,7 +289,7 @@ func (r *refusals) note(why Supply, now paxos.Time) {
 // goBack begins a round, in which the replica sends all from the cursor on again.
 func (f *Follower) goBack() {
 	for n := f.filled; n != f.sent; n++ {
-		f.frames[n%followFrames].arrived = false
+		f.frame(n).arrived = false
 	}
 	f.round++
 	f.sent, f.limit = f.filled, f.filled
@@ -404,12 +405,12 @@ func (f *Follower) takeRefusal(h *followHead) {
 // keep stores a frame, and takes all frames that are now in order. Each must begin where the last
 // one ended: a replica that has forgotten the follower may cut the same numbers differently.
 func (f *Follower) keep(h *followHead, pieces []byte) {
-	frame := &f.frames[h.number%followFrames]
+	frame := f.frame(h.number)
 	frame.arrived, frame.start = true, h.cursor
 	frame.history = h.history
 	frame.length = copy(frame.pieces[:], pieces)
-	for f.filled != f.sent && f.frames[f.filled%followFrames].arrived {
-		frame = &f.frames[f.filled%followFrames]
+	for f.filled != f.sent && f.frame(f.filled).arrived {
+		frame = f.frame(f.filled)
 		frame.arrived = false
 		end, ok := frame.start.after(frame.pieces[:frame.length])
 		if !ok || frame.start != f.at {
@@ -420,6 +421,27 @@ func (f *Follower) keep(h *followHead, pieces []byte) {
 		f.filled++
 		f.c.lengths.noteArrival(frame.length)
 		f.grow()
+		if f.window == len(f.frames)-1 && frame.length > len(frame.pieces)/2 {
+			f.widen()
+		}
+	}
+}
+
+func (f *Follower) frame(number uint32) *eventFrame {
+	return &f.frames[number&uint32(len(f.frames)-1)]
+}
+
+// widen doubles the buffer of a follower that gets full frames from a near replica, unless its
+// owner is too slow for those that it has.
+func (f *Follower) widen() {
+	fits := 2*len(f.frames)*len(f.c.followers) <= maxFollowFrames
+	if !fits || f.space() < len(f.frames)/2 || f.c.peers[f.peer].rtt > nearNs {
+		return
+	}
+	narrow := *f
+	f.frames = make([]eventFrame, 2*len(f.frames))
+	for n := f.taken - 1; n != f.sent; n++ {
+		*f.frame(n) = *narrow.frame(n)
 	}
 }
 
@@ -427,7 +449,7 @@ func (f *Follower) keep(h *followHead, pieces []byte) {
 func (f *Follower) grow() {
 	f.growth++
 	if f.window < f.threshold || f.growth >= f.window {
-		f.window = min(f.window+1, followFrames-1)
+		f.window = min(f.window+1, len(f.frames)-1)
 		f.growth = 0
 	}
 }

@@ -278,3 +278,24 @@ func TestLongFramesWearAKeyByTheirLength(t *testing.T) {
 		t.Errorf("150,000 bytes count as %d further frames", worn)
 	}
 }
+
+// A lone follower gets events as fast as they come, however many a cycle brings.
+func TestFollowerKeepsUp(t *testing.T) {
+	long, c := newLongRig(t, false)
+	r := &eventRig{rig: long, t: t}
+	for i, replica := range r.replicas {
+		r.kept[i].runs.Base = 6
+		replica.ServeEvents(&r.kept[i])
+	}
+	f := c.Follow(0, 0)
+	const eventsInCycle = 600 // of 200 KB
+	for range 100 {
+		r.emit(eventsInCycle)
+		r.run(1)
+		r.take(f)
+		r.seen = nil
+	}
+	if lag := r.kept[0].next - f.index; lag > 20*eventsInCycle {
+		t.Errorf("the follower lags by %d events", lag)
+	}
+}

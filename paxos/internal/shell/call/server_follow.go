@@ -17,9 +17,13 @@ const (
 	// maxFeeds bounds the followers of one replica.
 	maxFeeds = 4096
 	// eventFrames bounds the frames of events in one cycle, so that followers delay no vote. With
-	// more followers each has to wait for its turn, and gets fuller frames. Each body of a bundle
-	// counts, but a bundle that has begun is filled.
+	// more followers each has to wait for its turn, and gets fuller frames. A follower's turn
+	// has as many, which leave in one system call.
 	eventFrames = 4
+	// A cycle goes on beyond that until it has sent catchUp times the events that have come since
+	// the last one, so that a lone follower keeps up with any rate. maxEventFrames take about as
+	// long as the loop may apply commands.
+	catchUp, maxEventFrames = 2, 32
 )
 
 // Events is the events that a replica keeps. Its methods run on the loop.
@@ -48,6 +52,7 @@ type feeds struct {
 	all      []*feed
 	turn     int    // in all
 	wanted   uint64 // the lowest index of a feed with credit; math.MaxUint64: none has any
+	seen     uint64 // the index of the next event, at the last SendEvents
 	syncing  uint64 // the lowest feed.sync; 0: no feed waits for a read
 	refusals [OtherHistory + 1]uint64
 }
@@ -296,7 +301,10 @@ func (s *Server) SendEvents() (frames int) {
 	}
 	flags := s.host.State().Flags
 	_, next := fs.events.Bounds()
-	for passed := 0; passed < len(fs.all) && frames < eventFrames; passed++ {
+	owed := catchUp * int64(next-min(fs.seen, next))
+	fs.seen = next
+	hasTime := func() bool { return frames < eventFrames || (owed > 0 && frames < maxEventFrames) }
+	for passed := 0; passed < len(fs.all) && hasTime(); passed++ {
 		fs.turn = (fs.turn + 1) % len(fs.all)
 		f := fs.all[fs.turn]
 		if !f.hasCredit() || f.index >= next {
@@ -305,7 +313,12 @@ func (s *Server) SendEvents() (frames int) {
 		if c := s.byCaller[f.caller]; c == nil || c.aead == nil {
 			fs.remove(f)
 		} else if s.mayFeed(c, f, flags) {
-			frames += s.sendEvents(c, f, next)
+			owed += int64(f.index)
+			for n := 0; n < eventFrames && f.hasCredit() && f.index < next; n++ {
+				s.sendEvents(c, f, next)
+				frames++
+			}
+			owed -= int64(f.index)
 			passed = -1
 		}
 	}
@@ -318,16 +331,16 @@ func (s *Server) SendEvents() (frames int) {
 	return frames
 }
 
-// sendEvents sends one frame with events below next, and returns the number of its bodies.
-// Followers count credit and loss in bodies that fit a packet, so a long frame is a bundle of them.
-func (s *Server) sendEvents(c *served, f *feed, next uint64) (bodies int) {
+// sendEvents sends one frame with events below next. Followers count credit and loss in bodies
+// that fit a packet, so a long frame is a bundle of them.
+func (s *Server) sendEvents(c *served, f *feed, next uint64) {
 	s.begin(c)
 	if c.packets < 2 {
 		s.appendEvents(f, next)
 		s.flush(typeEvents)
-		return 1
+		return
 	}
-	for goesOn := true; goesOn && f.hasCredit() && f.index < next; bodies++ {
+	for goesOn := true; goesOn && f.hasCredit() && f.index < next; {
 		at, from := len(s.out), f.cursor
 		s.out = s.out[:at+bundleHeader]
 		s.appendEvents(f, next)
@@ -335,7 +348,6 @@ func (s *Server) sendEvents(c *served, f *feed, next uint64) (bodies int) {
 		goesOn = f.cursor != from && s.free() >= bundleHeader+s.maxBody()
 	}
 	s.flush(typeBundle)
-	return bodies
 }
 
 // appendEvents appends one body to the open frame. It splits only an event that exceeds a body.

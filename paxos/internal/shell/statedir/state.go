@@ -31,6 +31,7 @@ const MaxRound = 1 << 48
 //	c9f3c…-g1-n3.state-2  its second copy
 //	c9f3c…-g1-n3.format-2 empty; shows that the node has had a record
 //	c9f3c…-g1-n3.log-7    a segment of a log (package wal)
+//	c9f3c…-g1-n3.ring-A-B the values of a published log from A to B (package delivery)
 //	c9f3c…-g1-n3.claimed  the cluster is a second one, and the node serves nothing (package node)
 //	c9f3c…-g1-n3.recovered the file of a cluster that a disaster recovery has made (recovered.go)
 //	c9f3c…-g1-n3.ends-ID  empty; that recovery has ended the cluster ID

@@ -31,8 +31,8 @@ type Service interface {
 	Database() DiskState
 	// ApplyTime returns the time spent applying values since the start, replay included.
 	ApplyTime() paxos.Time
-	// KeepsEvents reports whether it keeps events for followers. A snapshot then leaves a gap in
-	// them, and the log none.
+	// KeepsEvents reports whether it keeps events for followers. A snapshot then has all of
+	// those, and the log only what a learner lacks.
 	KeepsEvents() bool
 	// Canceled returns an error once the start should end. OpenJournal then fails, and records no
 	// loss.

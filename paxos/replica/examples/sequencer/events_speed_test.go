@@ -28,15 +28,19 @@ import (
 // These variables of the environment make the test binary call runStamper or runFollowers.
 const asStamper, asFollowers = "SEQUENCER_TEST_STAMPER", "SEQUENCER_TEST_FOLLOWERS"
 
-// stamper emits the machine's monotonic time for each command that begins with 1. So its events
-// differ between the replicas, which only a measurement may allow.
-type stamper struct{ sequencer }
+// stamper emits the machine's monotonic time in an event as long as the command's first two bytes
+// say. So its events differ between the replicas, which only a measurement may allow.
+type stamper struct {
+	sequencer
+	event [longEvent]byte
+}
+
+const shortEvent, longEvent = 32, 1000
 
 func (s *stamper) Apply(c replica.Command) []byte {
-	if c.Data[0] == 1 {
-		var event [32]byte
-		binary.LittleEndian.PutUint64(event[:], uint64(dataplane.Now()))
-		_ = c.Emit(event[:]) // it is short enough
+	if size := binary.LittleEndian.Uint16(c.Data); size > 0 {
+		binary.LittleEndian.PutUint64(s.event[:], uint64(dataplane.Now()))
+		_ = c.Emit(s.event[:size]) // it is short enough
 	}
 	return s.sequencer.Apply(c)
 }
@@ -95,11 +99,9 @@ func newStampers(b *testing.B) *stampers {
 }
 
 // submit sends some commands together, and waits for their results.
-func (s *stampers) submit(commands int, emits bool) {
+func (s *stampers) submit(commands int, eventSize uint16) {
 	var command [commandSize]byte
-	if emits {
-		command[0] = 1
-	}
+	binary.LittleEndian.PutUint16(command[:], eventSize)
 	for range commands {
 		_, err := s.stream.Offer(0, command[:])
 		must(s.t, err)
@@ -181,7 +183,7 @@ func (s *stampers) medianDelay(follow follower) float64 {
 	var delays []time.Duration
 	follow(ctx, &running, func(event []byte) { delays = append(delays, ageOf(event)) })
 	for start := time.Now(); time.Since(start) < length; time.Sleep(200 * time.Microsecond) {
-		s.submit(1, true)
+		s.submit(1, shortEvent)
 	}
 	cancel()
 	running.Wait()
@@ -221,7 +223,7 @@ func (s *stampers) cpuTime() (total time.Duration) {
 
 // rate returns the commands per second, the replicas' processor time for each in ns, and the share
 // of the events that the followers have got meanwhile. They run in a process of their own.
-func (s *stampers) rate(emits bool, followers int) (perS, cpuNs, percent float64) {
+func (s *stampers) rate(eventSize uint16, followers int) (perS, cpuNs, percent float64) {
 	const inFlight = 256
 	p := s.start("", systemtest.Self(asFollowers+"=1", s.peers, s.config.KeyFile,
 		fmt.Sprint(followers)))
@@ -234,7 +236,7 @@ func (s *stampers) rate(emits bool, followers int) (perS, cpuNs, percent float64
 	}
 	run := func(d time.Duration) (commands float64) {
 		for start := time.Now(); time.Since(start) < d; commands += inFlight {
-			s.submit(inFlight, emits)
+			s.submit(inFlight, eventSize)
 		}
 		p.Signal(unix.SIGUSR1)
 		return commands
@@ -267,18 +269,22 @@ func BenchmarkEvents(b *testing.B) {
 		note("local follower, median µs", s.medianDelay(s.followLocally))
 		note("remote follower, median µs", s.medianDelay(s.followRemotely))
 		note("round trip of QueryStale, median µs", s.medianRoundTrip())
-		for i, followers := range []int{0, 0, 1, 100} {
-			name := []string{"no events", "0 followers", "1 follower", "100 followers"}[i]
-			perS, cpuNs, percent := s.rate(i > 0, followers)
+		for _, row := range []struct {
+			size      uint16
+			followers int
+		}{{0, 0}, {shortEvent, 0}, {shortEvent, 1}, {shortEvent, 100}, {longEvent, 0},
+			{longEvent, 1}, {longEvent, 100}} {
+			name := fmt.Sprintf("%d bytes, %d followers", row.size, row.followers)
+			perS, cpuNs, percent := s.rate(row.size, row.followers)
 			note(name+", commands/s", perS)
 			note(name+", replicas' ns a command", cpuNs)
-			if followers > 0 {
+			if row.followers > 0 {
 				note(name+", % of the events", percent)
 			}
 		}
 	}
 	for _, name := range names { // b.Log would cut the table off
 		row := slices.Sorted(slices.Values(rows[name]))
-		fmt.Printf("%-40s %8.0f (%.0f to %.0f)\n", name, row[len(row)/2], row[0], row[len(row)-1])
+		fmt.Printf("%-52s %8.0f (%.0f to %.0f)\n", name, row[len(row)/2], row[0], row[len(row)-1])
 	}
 }

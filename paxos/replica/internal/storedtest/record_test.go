@@ -77,7 +77,9 @@ func record(t *testing.T, level uint32, dir string) (report string) {
 		args := []string{filepath.Join(dir, releasetest.ClusterFile), key,
 			releasetest.StateDir(dir, 1)}
 		args = append(args, strings.Fields(run)...)
-		report = string(buildtest.Run(t, exec.CommandContext(t.Context(), writer, args...)))
+		cmd := exec.CommandContext(t.Context(), writer, args...)
+		cmd.Env = append(cmd.Environ(), "TMPDIR="+t.TempDir())
+		report = string(buildtest.Run(t, cmd))
 	}
 	t.Log("the writer reports:\n" + report)
 	return report

@@ -40,6 +40,8 @@ var steps = map[string]func(s *service){
 	"plain":      plain,
 }
 
+var configure = func(*replica.Config) {}
+
 func main() {
 	f, _, err := cluster.Load(os.Args[1])
 	must(err)
@@ -48,8 +50,10 @@ func main() {
 	largeBytes = 200_000 * int(f.MaxValue) / 256
 	s := &service{file: f, key: os.Args[2]}
 	ledger := &storedtest.Ledger{}
-	s.Replica, err = replica.Open(replica.Config{File: f, Node: 1, KeyFile: s.key,
-		StateDir: os.Args[3], Machine: ledger, Level: uint32(level), Warn: log.Printf})
+	c := replica.Config{File: f, Node: 1, KeyFile: s.key, StateDir: os.Args[3], Machine: ledger,
+		Level: uint32(level), Warn: log.Printf}
+	configure(&c)
+	s.Replica, err = replica.Open(c)
 	must(err)
 	must(s.Read(ctx, func() {}))
 	time.Sleep(3 * time.Second) // for the level and its checkpoint; the test checks both
