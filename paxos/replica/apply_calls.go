@@ -47,13 +47,17 @@ func (a *applier) applyCalls(r record, s *stint) (ended bool) {
 }
 
 func (a *applier) isShortCall(r call.Record) bool {
-	data := r.Data()
+	return a.isShortCommand(a.callers.table.Data(r))
+}
+
+func (a *applier) isShortCommand(data []byte) bool {
 	return a.share.short != nil && data[0] == kindCommand && a.share.short.IsShort(data[kindSize:])
 }
 
 // isShortCallOfPart is isShortPart for a call. A repeated or skipped one must leave no trace.
 func (a *applier) isShortCallOfPart(r call.Record) bool {
-	data, table := r.Data(), &a.callers.table
+	table := &a.callers.table
+	data := table.Data(r)
 	if a.share.short == nil || data[0] != kindPart || !table.IsNew(table.Head(), r) {
 		return false
 	}
@@ -71,7 +75,7 @@ func (a *applier) applyCall(r call.Record, answers bool) {
 	if !a.halted() {
 		var answer call.Answer
 		if c.table.Claim(r, &answer) {
-			answer.Status, answer.Data = a.executeCall(r.Data())
+			answer.Status, answer.Data = a.executeCall(c.table.Data(r))
 			c.table.Complete(&answer)
 		}
 		if answers && answer.Status != 0 && a.database.failed() == nil {
@@ -98,7 +102,8 @@ func (a *applier) executeCall(value []byte) (call.Status, []byte) {
 	if !whole {
 		return call.Partial, nil
 	}
-	result, ok := a.execute(Command{Data: command, Given: value[0] == kindPart && !a.parts.shared})
+	result, ok := a.execute(Command{Data: command, Stream: a.callers.table.Name(),
+		Given: value[0] == kindPart && !a.parts.shared})
 	if !ok {
 		return call.Lost, nil
 	}

@@ -118,6 +118,7 @@ type events struct {
 	Emitter        // belongs to the holder of applier.using
 	run     uint64 // paxos.Delivery.Run of the last instance; likewise
 	eventSync
+	positioned []byte // memory for withPosition; likewise
 
 	emitter *Emitter            // for the state machine; nil: it cannot emit
 	stored  EmittingDiskMachine // nil: the checkpoints have the count
@@ -292,13 +293,17 @@ const (
 	positionTrailer = 16 + len(positionMarker)
 )
 
-// withPosition returns a copy of a query's result with that trailer.
+// withPosition returns a copy of a query's result with that trailer. It is valid until the next
+// call.
 func (e *events) withPosition(result []byte) []byte {
 	at, err := e.position()
 	if err != nil {
 		at.Index = call.Newest
 	}
-	b := slices.Grow(slices.Clip(result), positionTrailer)
+	b := append(slices.Grow(e.positioned[:0], len(result)+positionTrailer), result...)
+	if cap(b) <= 2*maxKeptResult {
+		e.positioned = b
+	}
 	b = binary.LittleEndian.AppendUint64(b, at.History)
 	return append(binary.LittleEndian.AppendUint64(b, at.Index), positionMarker...)
 }

@@ -223,6 +223,11 @@ func (c *Client) QueryPosition(ctx context.Context, query []byte) ([]byte, Event
 	if err != nil {
 		return nil, EventPosition{}, err
 	}
+	return cutPosition(result)
+}
+
+// cutPosition splits the result of a query of kindPositioned.
+func cutPosition(result []byte) ([]byte, EventPosition, error) {
 	end := len(result) - positionTrailer
 	if end < 0 || string(result[end+16:]) != positionMarker {
 		return nil, EventPosition{}, errWithheld

@@ -144,7 +144,7 @@ func (a *applier) applyQuery(kind recordKind, value []byte) {
 // isShortQuery is isShortCall for a query. One for which IsShort panics is not short.
 func (a *applier) isShortQuery(r call.Record) bool {
 	defer a.survive()
-	return len(r) > 0 && a.isShortCall(r)
+	return len(r) > 0 && a.isShortCommand(r.Data())
 }
 
 func (a *applier) executeQuery(value []byte) (status call.Status, result []byte) {

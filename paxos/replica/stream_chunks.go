@@ -18,15 +18,18 @@ type chunk struct {
 	next *chunk // in chunks.free
 }
 
-// add copies a command that fits a frame. It returns the data of its call, and the chunk for
-// release.
-func (c *chunks) add(command []byte) ([]byte, *chunk) {
-	if c.last == nil || len(c.last.data)+kindSize+len(command) > chunkBytes {
+// add copies a command that fits a frame, and its tag. It returns the data of its call, and the
+// chunk for release.
+func (c *chunks) add(command, tag []byte) ([]byte, *chunk) {
+	if c.last == nil || len(c.last.data)+kindSize+len(command)+len(tag) > chunkBytes {
 		c.last = c.take()
 	}
 	k := c.last
 	at := len(k.data)
 	k.data = append(append(k.data, kindCommand), command...)
+	if tag != nil {
+		k.data = append(k.data, tag...)
+	}
 	k.open++
 	return k.data[at:], k
 }

@@ -25,7 +25,8 @@
 // must serve, and every member's status must be true (history_service.go). The profile "callers"
 // adds remote clients to it (profile_callers.go), and "overload" more commands than the state
 // machines can apply (profile_overload.go). In "streams" the remote clients keep order
-// (profile_streams.go), and in "followers" they follow events (profile_followers.go).
+// (profile_streams.go), in "gateways" they also have names and restart (profile_gateways.go),
+// and in "followers" they follow events (profile_followers.go).
 //
 // The profile "ordinary" draws a history from small steps that overlap, judges it by a model of the
 // documented guarantees, and shrinks it if it fails (ordinary.go).

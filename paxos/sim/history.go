@@ -60,7 +60,8 @@ type history struct {
 	runs     map[uint64]int // of the queries, by id
 	calm     bool           // the random faults have ended
 
-	follows map[uint64]uint64 // by id, the write before each write of a stream
+	follows  map[uint64]uint64 // by id, the write before each write of a stream
+	streamOf map[uint64]string // the gateway of a write
 }
 
 // historyMachines is enough to replace five founders and grow to the limit.

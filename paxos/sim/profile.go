@@ -83,6 +83,7 @@ type Profile struct {
 	callers      bool     // a history with remote clients: see profile_callers.go
 	overload     bool     // such a history whose commands take time: see profile_overload.go
 	streams      bool     // such a history whose callers keep order: see profile_streams.go
+	gateways     bool     // those callers have names, and restart: see profile_gateways.go
 	followers    bool     // the callers only follow events
 	ordinary     bool     // a history of small steps that overlap: see ordinary.go
 	resumes      bool     // a history of snapshots of memory: see profile_resumed.go
@@ -225,6 +226,9 @@ var Profiles = []*Profile{
 	{Name: "streams",
 		Help:   "remote clients keep their commands in order under faults and overload",
 		skewed: true, history: true, callers: true, overload: true, streams: true,
+		lossPPM: 30_000, duplicatePPM: 10_000},
+	{Name: "gateways", Help: "streams with names are killed, and go on where they have stopped",
+		skewed: true, history: true, callers: true, streams: true, gateways: true,
 		lossPPM: 30_000, duplicatePPM: 10_000},
 	{Name: "followers", Help: "followers of events meet reboots and restores of all, and snapshots",
 		skewed: true, history: true, callers: true, followers: true,

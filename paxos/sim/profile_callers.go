@@ -43,7 +43,8 @@ type caller struct {
 	seen     uint64   // the most writes that a result has shown to it
 	servedAt [3]int64 // by kind: when the last call began that was answered
 
-	lastCommand uint64 // its id, in a stream
+	lastCommand uint64   // its id, in a stream
+	gateway     *gateway // nil: it has no name
 
 	lost      [][]byte // all events before a restore that has lost some of its own; nil: none has
 	isPlacing bool     // its follower of new events has yet to begin
@@ -85,6 +86,9 @@ func (h *history) playCallers() {
 	for rounds := h.random.between(2, 3); rounds > 0 && !h.w.over(); rounds-- {
 		h.pause(2 * s)
 		h.restart("restarts of one", pick(&h.random, h.members...))
+		if h.w.profile.gateways && h.random.percent(40) {
+			h.restart("restarts of all", h.members...)
+		}
 		if len(h.members) < 5 && h.random.percent(30) {
 			h.grow(5)
 		} else {
@@ -117,10 +121,23 @@ func (c *caller) dial() {
 		far = append(far, cluster.Endpoint{IP: v.address().Addr(), Port: v.address().Port()})
 	}
 	c.socket = c.openAddressed(far)
+	if c.w.profile.gateways {
+		c.gateway = &gateway{}
+	}
+	c.startProcess()
+	c.poll()
+}
+
+// startProcess gives the machine a new call.Caller.
+func (c *caller) startProcess() {
 	f := c.w.plan.file
 	c.caller = call.NewCaller(call.Config{Group: paxos.Group(f.Group), ID: c.random.next(),
 		Retry: int64(f.Timing.ClientRetry), MTU: f.MTU, Send: c.send})
-	if c.w.profile.streams {
+	if g := c.gateway; g != nil {
+		c.caller.KeepName()
+		g.dials = true
+		g.claim = nil
+	} else if c.w.profile.streams {
 		c.caller.KeepOrder()
 	}
 	keys, err := c.h.keys.ForCallers()
@@ -130,10 +147,9 @@ func (c *caller) dial() {
 	if err != nil {
 		panic(err) // the simulator has made the keys
 	}
-	for i := range far {
+	for i := range c.h.servers {
 		c.caller.SetPeer(i, true)
 	}
-	c.poll()
 }
 
 func (c *caller) send(peer int, frame []byte) {
@@ -155,6 +171,9 @@ func (c *caller) poll() {
 	var frames [32]dataplane.Frame
 	n := c.socket.RxBurst(frames[:])
 	for _, f := range frames[:n] {
+		if g := c.gateway; g != nil && g.predecessor != nil {
+			g.predecessor.Receive(now, bytes.Clone(f.Data))
+		}
 		c.caller.Receive(now, f.Data)
 	}
 	c.socket.Free(frames[:n])
@@ -163,7 +182,8 @@ func (c *caller) poll() {
 	}
 	c.caller.Ended = c.caller.Ended[:0]
 	c.takeEvents()
-	if c.open < 4 && !c.resting && c.random.percent(5) {
+	isReady := c.gateway == nil || c.runGateway(now)
+	if isReady && c.open < 4 && !c.resting && c.random.percent(5) {
 		c.begin()
 	}
 	c.caller.Step(now)
@@ -200,7 +220,7 @@ func (c *caller) request(kind call.Kind) []byte {
 	}
 	if largest := c.caller.LargestCommand(); kind == call.Command && largest > call.MaxValue &&
 		r.percent(5) {
-		words = r.below(int64(largest-requestHeader) / 8)
+		words = r.below(int64(largest-requestHeader-c.tagSize()) / 8)
 	}
 	if kind != call.Command && !c.h.calm && r.below(150) == 0 {
 		c.h.note("slow queries")
@@ -235,7 +255,16 @@ func (h *history) noteQuery(query []byte) int64 {
 
 // check checks a call that has ended. None may fail: the replicas keep all results.
 func (c *caller) check(k *call.Call) {
-	h, p := c.h, k.Owner.(*promise)
+	p, isCall := k.Owner.(*promise)
+	if !isCall {
+		c.resume()
+		return
+	}
+	h := c.h
+	if c.gateway != nil && k.Kind == call.Command {
+		k = new(*k)
+		k.Data = c.gateway.untag(k.Data)
+	}
 	kind := [...]string{remoteWrites, remoteQueries, staleQueries}[k.Kind]
 	if k.Status == 0 && k.Deadline != 0 { // it was given up: see profile_overload.go
 		c.open--

@@ -32,16 +32,22 @@ func (h *history) playStreams() {
 // beginCommands begins a burst of commands.
 func (c *caller) beginCommands(n int64) {
 	for range n {
-		k := &call.Call{Data: c.request(call.Command),
-			Owner: &promise{begun: c.w.now, mustSee: uint64(c.h.mustSee()) + 1}}
-		id := binary.LittleEndian.Uint64(k.Data[1:])
+		data := c.request(call.Command)
+		id := binary.LittleEndian.Uint64(data[1:])
 		if c.lastCommand != 0 {
 			c.h.follows[id] = c.lastCommand
 		}
 		c.lastCommand = id
-		c.open++
-		c.caller.Start(k)
+		if c.gateway != nil {
+			data = c.tagged(data)
+		}
+		c.startCommand(data, uint64(c.h.mustSee())+1)
 	}
+}
+
+func (c *caller) startCommand(data []byte, mustSee uint64) {
+	c.open++
+	c.caller.Start(&call.Call{Data: data, Owner: &promise{begun: c.w.now, mustSee: mustSee}})
 }
 
 // checkOrder checks a write that has just got its place.

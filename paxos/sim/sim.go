@@ -73,6 +73,9 @@ func play(cfg *Config) (w *world) {
 	case cfg.Profile.followers:
 		w = emptyWorld(cfg)
 		newHistory(w, cfg.Seed, historyMachines).playFollowers()
+	case cfg.Profile.gateways:
+		w = emptyWorld(cfg)
+		newHistory(w, cfg.Seed, historyMachines).playGateways()
 	case cfg.Profile.streams:
 		w = emptyWorld(cfg)
 		newHistory(w, cfg.Seed, historyMachines).playStreams()

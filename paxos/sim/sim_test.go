@@ -26,7 +26,8 @@ var seedCounts = map[string]uint64{"calm": 8, "lossy": 10, "partition": 10, "cra
 	"spin": 3, "leases": 2, "choked": 3, "jitter": 2, "failover": 3,
 	"narrow": 2, "plain": 5, "diverged": 6, "hostile": 8, "far": 7, "slow": 7, "mtu": 7, "wan": 7,
 	"deployed": 7, "roster": 5, "history": 6, "callers": 4, "rot": 7, "disks": 4,
-	"overload": 4, "streams": 4, "followers": 7, "ordinary": 12, "copies": 3, "resumed": 10}
+	"overload": 4, "streams": 4, "gateways": 3, "followers": 7, "ordinary": 12, "copies": 3,
+	"resumed": 10}
 
 // isSlow reports whether a seed is left to the long tests. Seeds 4 and 8 generate clusters of ten
 // machines and more, and take ten times as long as most. A few profiles run them all the same.
@@ -167,6 +168,8 @@ func TestLongFaultsHappen(t *testing.T) {
 		"streams": {streamOverloads, longCallPackets,
 			"pauses of callers", "partitions", "reordering for callers",
 			"restarts of one", "changes of members"},
+		"gateways": {gatewayRestarts, repeatedOffers, killedDials, fencedGateways,
+			"restarts of all"},
 		"followers": {rebootsOfAll, restoresOfAll, refusedFollowers, newFollowers, checkedRings,
 			statesTaken, "minorities that lost their disks"},
 		"callers": {"frames dropped", "pauses", "pauses of callers", "partitions",

@@ -62,6 +62,9 @@ const LevelLongCalls = 10
 // have events.
 const LevelRuns = 10
 
+// LevelNames is the library level from which a stream may have a name.
+const LevelNames = 10
+
 // AnyLevel, as a component of a Level, means that every feature level is supported. It is for a
 // learner that has no application or only forwards values.
 const AnyLevel uint32 = 1<<32 - 1

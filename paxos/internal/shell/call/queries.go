@@ -33,7 +33,7 @@ func (c *Caller) readerOf(call *Call) int {
 			return i
 		}
 	}
-	call.Result = nil
+	call.Result = call.Result[:0]
 	p := &c.peers[call.peer]
 	if call.pinned && p.aead != nil && p.Flags&Queries != 0 {
 		if call.timeouts < maxSilentTimeouts {

@@ -33,10 +33,13 @@ type Table struct {
 	order   list.List      // of *entry, the least recently used first
 	horizon paxos.Instance // evicted callers were last used below this instance
 	bytes   int            // capacity of all results
+	names   names
 
 	head    Head   // of the value that is being applied
 	current *entry // its caller; nil: it has expired
-	skips   bool   // a call of that value was early
+	name    *name  // of that caller; may be nil
+	tag     uint64 // of its last new call
+	skips   bool   // a call of that value was early, or fenced
 }
 
 type entry struct {
@@ -60,6 +63,7 @@ func (e *entry) isNew(sequence uint64) bool {
 // Begin begins a value that was chosen in an instance. Apply gets its records.
 func (t *Table) Begin(h Head, i paxos.Instance) {
 	t.head, t.current = h, nil
+	t.name = t.names.ownedBy(&h)
 	t.skips = false
 	at := t.byID[h.Caller]
 	if at == nil {
@@ -124,7 +128,7 @@ func (t *Table) Head() Head { return t.head }
 // IsNew reports whether Apply would apply a record, if its value came next. It may err towards no.
 func (t *Table) IsNew(h Head, r Record) bool {
 	at := t.byID[h.Caller]
-	if at == nil || r.Data()[0] == 0 {
+	if at == nil || r.Data()[0] == 0 || isFenced(&h, t.names.ownedBy(&h), r) {
 		return false
 	}
 	e, sequence := at.Value.(*entry), r.sequence(&h)
@@ -136,7 +140,7 @@ func (t *Table) IsNew(h Head, r Record) bool {
 // A call for which apply returns Orphaned stays new.
 func (t *Table) Apply(r Record, apply func(data []byte) (Status, []byte)) (a Answer) {
 	if t.Claim(r, &a) {
-		a.Status, a.Data = apply(r.Data())
+		a.Status, a.Data = apply(t.Data(r))
 		t.Complete(&a)
 	}
 	return a
@@ -152,17 +156,21 @@ func (t *Table) Claim(r Record, a *Answer) (isNew bool) {
 	fetch := data[0] == 0
 	isNew = e != nil && e.isNew(a.Sequence)
 	isEarly := isNew && e.isEarly(&t.head, a.Sequence)
-	if isNew && !isEarly && !fetch {
+	fenced := isNew && isFenced(&t.head, t.name, r)
+	if isNew && !isEarly && !fenced && !fetch {
 		word, mask := e.bit(a.Sequence)
 		*word |= mask
-		return true
+		return !t.head.Named || !t.applyOwn(r, a)
 	}
 	*a = Answer{Caller: a.Caller, Sequence: a.Sequence}
 	switch {
 	case e == nil:
 		a.Status = Expired
+	case fenced:
+		*a = t.skip(Fenced)
+		return false
 	case isEarly:
-		*a = t.skip()
+		*a = t.skip(missing)
 		return false
 	case !isNew && a.Sequence >= e.base:
 		a.Status, a.Data = e.find(a.Sequence)
@@ -184,6 +192,9 @@ func (t *Table) Complete(a *Answer) {
 		word, mask := t.current.bit(a.Sequence)
 		*word &^= mask
 		return
+	}
+	if t.name != nil {
+		t.noteTag(a.Status)
 	}
 	t.keep(t.current, a)
 	a.cutToBurst()
@@ -246,7 +257,8 @@ func (t *Table) encode(results bool) (b []byte) {
 	if len(t.byID) == 0 {
 		return nil
 	}
-	b = le.AppendUint64(le.AppendUint64([]byte(marker), uint64(t.horizon)), uint64(len(t.byID)))
+	b = append(t.names.append(nil), marker...)
+	b = le.AppendUint64(le.AppendUint64(b, uint64(t.horizon)), uint64(len(t.byID)))
 	for at := t.order.Front(); at != nil; at = at.Next() {
 		e := at.Value.(*entry)
 		b = le.AppendUint64(le.AppendUint64(le.AppendUint64(b, e.id), e.base), uint64(e.used))
@@ -267,6 +279,10 @@ var errDamaged = errors.New("the table of callers is damaged")
 // Restore reads what Freeze has written, and returns the rest of the checkpoint.
 func (t *Table) Restore(r io.Reader) (rest io.Reader, err error) {
 	*t = Table{}
+	r, err = t.names.restore(r)
+	if err != nil {
+		return nil, err
+	}
 	var b [24 + Span/8 + 4]byte
 	if _, err = io.ReadFull(r, b[:len(marker)]); err != nil {
 		return nil, err

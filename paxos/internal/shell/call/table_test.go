@@ -115,6 +115,9 @@ func FuzzRestore(f *testing.F) {
 	b := filled().encode(true)
 	f.Add(b)
 	f.Add(b[:len(b)-1])
+	named := filled()
+	named.claimAs(9, 0, "gate", 0)
+	f.Add(named.encode(true))
 	f.Add(bytes.Replace(b, []byte("\x05\x00\x00\x00seven"), []byte("\x06\x00\x00\x00seven"), 1))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var table Table
