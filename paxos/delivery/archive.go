@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -40,11 +41,11 @@ type archive struct {
 	Directory
 	writer *Writer
 
-	mu        sync.Mutex // is held during a save
-	files     []span     // in the order of their positions
-	stale     []span     // may have values that the log has dropped; the next save removes them
-	failing   bool       // a warning has said so
-	givingWay bool       // the last checkpoint has found the disk full
+	mu        sync.Mutex             // is held during a save
+	files     []span                 // in the order of their positions
+	stale     []span                 // may have values that the log has dropped; the next save removes them
+	failure   atomic.Pointer[string] // the warning since the last save that has succeeded
+	givingWay bool                   // the last checkpoint has found the disk full
 }
 
 // span is the positions of a file.
@@ -170,7 +171,7 @@ func (a *archive) save() {
 		a.giveUp(err)
 		return
 	}
-	a.failing = false
+	a.failure.Store(nil)
 	a.retire(func(s span) bool { return s.until <= oldest })
 	a.removeStale()
 }
@@ -222,13 +223,19 @@ func (a *archive) giveUp(why error) {
 	if a.writer.look(func(*view) {}) != nil {
 		return // the log was closed during a save
 	}
-	if !a.failing {
-		a.writer.warn("the ring's values are not kept on disk, so a reboot loses them: " +
-			why.Error())
+	warning := "the ring's values are not kept on disk, so a reboot loses them: " + why.Error()
+	if a.failure.Swap(&warning) == nil {
+		a.writer.warn(warning)
 	}
-	a.failing = true
 	a.retire(func(span) bool { return true })
 	a.removeStale()
+}
+
+func (a *archive) trouble() string {
+	if a == nil {
+		return ""
+	}
+	return *cmp.Or(a.failure.Load(), new(string))
 }
 
 func (a *archive) removeStale() {

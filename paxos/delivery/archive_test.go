@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/runs"
 )
@@ -224,6 +226,29 @@ func TestReaderProvesItsPast(t *testing.T) {
 		if c.got != c.want {
 			t.Errorf("read %d ends with %v, want %v", i, c.got, c.want)
 		}
+	}
+	down := mustOpen(t, a.shm)
+	down.Expect(HistoryOf(a.file, 4))
+	a.stop()
+	if err := read(down, 50); err != ErrNone {
+		t.Errorf("while the replica is down, an unknown run gets %v", err)
+	}
+	a.start()
+}
+
+func TestReaderOfValuesLosesThemToASnapshot(t *testing.T) {
+	a := newArchived(t)
+	w := &a.writer
+	w.learned.Base = a.runs.Base
+	w.deliver(0, &paxos.Delivery{Run: 1})
+	l := mustOpen(t, a.shm)
+	if err := l.Read(0, new(Value)); err != nil {
+		t.Fatal(err)
+	}
+	w.follow(3, 100)
+	a.SetCatchingUp(false)
+	if err := l.Read(1, new(Value)); !errors.As(err, new(*LostError)) {
+		t.Errorf("after a snapshot of a later run the reader gets %v", err)
 	}
 }
 

@@ -147,5 +147,8 @@ func (e *EventWriter) Import(r io.Reader) error {
 	return e.writer.load(r)
 }
 
+// Trouble is Writer.Trouble.
+func (e *EventWriter) Trouble() string { return e.writer.Trouble() }
+
 // Close is Writer.Close.
 func (e *EventWriter) Close() error { return e.writer.Close() }

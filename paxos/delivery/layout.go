@@ -33,6 +33,7 @@ const (
 	atBoot       = 408
 	atRevision   = 416
 	atCatchingUp = 424
+	atStopped    = 428
 	atRuns       = 2048 // two tables
 	runsBytes    = 2048
 

@@ -44,7 +44,7 @@ func TestLayoutPage(t *testing.T) {
 			{atNext, 8, "next"},
 			{atOldest, 8, "oldest"}, {atStarts, 8, "starts"}, {atEnded, 4, "ended"},
 			{atHistory, 8, "history"}, {atBoot, 8, "boot"},
-			{atRevision, 8, "revision"}, {atCatchingUp, 4, "catching_up"},
+			{atRevision, 8, "revision"}, {atCatchingUp, 4, "catching_up"}, {atStopped, 4, "stopped"},
 			{atRuns, 2 * runsBytes, "runs"}},
 		{{int(unsafe.Offsetof(e.offset)), 8, "offset"},
 			{int(unsafe.Offsetof(e.instance)), 8, "instance"},

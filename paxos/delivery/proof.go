@@ -43,12 +43,12 @@ func (p *proof) extend(history, end uint64) {
 
 // judge returns ErrOtherHistory if a table does not continue what a reader has, and ErrNone if that
 // is not known yet. The result holds only if the table is still current.
-func (l *view) judge(t *revised, history, end uint64) error {
+func (l *Log) judge(t *revised, history, end uint64) error {
 	verdict := t.Check(history, end)
 	switch {
 	case verdict == runs.Continues:
 		return nil
-	case verdict == runs.Lost || l.catchingUp.Load() == 0:
+	case verdict == runs.Lost, l.catchingUp.Load() == 0 && (l.Ended() || l.Running()):
 		return ErrOtherHistory
 	case l.ended.Load() != 0:
 		return ErrEnded

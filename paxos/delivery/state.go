@@ -63,14 +63,13 @@ func (s state) Read(now paxos.Time, l *paxos.Learner, _ *paxos.Outbox) (due paxo
 	if _, values, _ := l.Delivered(); l.Run() != w.run || values != w.count {
 		w.follow(l.Run(), values)
 	}
-	if w.view.catchingUp.Load() != 0 && l.Fresh(now) {
-		w.setCatchingUp(false)
-	}
+	w.setCatchingUp(isDurable(w.cluster) && !l.Fresh(now))
 	return math.MaxInt64
 }
 
 // follow notes that the learner is in a run, and has so many values. It may have installed a
-// snapshot, which does not say where the runs in between began.
+// snapshot, which does not say where the runs in between began. Its run then counts from the
+// beginning of that gap, at which readers get an error anyway.
 func (w *Writer) follow(run, count uint64) {
 	if w.history() == 0 && run != 0 {
 		w.name(HistoryOf(w.cluster, run))
@@ -80,10 +79,7 @@ func (w *Writer) follow(run, count uint64) {
 	if run != 0 {
 		history = HistoryOf(w.cluster, run)
 	}
-	if count > w.count && history != w.learned.Latest() {
-		w.learned.Cut(0)
-	}
-	w.learned.Begin(runs.Run{History: history, First: count})
+	w.learned.Begin(runs.Run{History: history, First: min(count, w.count)})
 	w.run = run
 	w.count = count
 	w.reach(&w.learned, count)

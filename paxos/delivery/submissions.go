@@ -166,6 +166,20 @@ func (s *submissions) Fill(now paxos.Time, c *client.Client) {
 	}
 }
 
+// abandon answers all cells, for a learner that stops. s may be nil.
+func (s *submissions) abandon() {
+	for i := 0; s != nil && i < len(s.trays); i++ {
+		t := &s.trays[i]
+		for cell := range t.layout.cells {
+			if t.state(cell).CompareAndSwap(cellAsked, cellTaken) {
+				t.answer(cell, NotApplied, NoPosition)
+			} else if t.state(cell).Load() == cellTaken {
+				t.answer(cell, Unknown, NoPosition)
+			}
+		}
+	}
+}
+
 // Deadline implements node.Source.
 func (s *submissions) Deadline() paxos.Time {
 	if s.polls {

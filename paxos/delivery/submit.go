@@ -60,21 +60,14 @@ func (l *Log) Submit(ctx context.Context, value []byte) (position uint64, err er
 	case <-s.over:
 		return 0, fmt.Errorf("%w: %w", NotApplied, ErrEnded)
 	}
-	w := &s.cells[cell]
-	w.state.Store(waits)
+	s.cells[cell].state.Store(waits)
 	s.ask(cell, value)
-	var a answer
-	select {
-	case a = <-w.answer:
-		s.free <- cell
-	case <-ctx.Done():
-		a, err = s.giveUp(cell), l.explain(ctx.Err())
-	case <-s.over:
-		a, err = s.giveUp(cell), ErrEnded
-	}
+	a, err := s.await(ctx, cell)
 	switch {
 	case a.status == Applied:
 		return a.position, nil
+	case err == nil && l.isStopped():
+		err = ErrEnded
 	case err == nil && a.status == NotApplied:
 		err = errService
 	case err == nil:
@@ -82,6 +75,25 @@ func (l *Log) Submit(ctx context.Context, value []byte) (position uint64, err er
 	}
 	return 0, fmt.Errorf("%w: %w", a.status, err)
 }
+
+// await returns the answer in a cell that was asked, and the reason if it has given up.
+func (s *submitter) await(ctx context.Context, cell int) (answer, error) {
+	if s.log.isStopped() { // a learner that stops later answers the cell
+		return s.giveUp(cell), ErrEnded
+	}
+	select {
+	case a := <-s.cells[cell].answer:
+		s.free <- cell
+		return a, nil
+	case <-ctx.Done():
+		return s.giveUp(cell), s.log.explain(ctx.Err())
+	case <-s.over:
+		return s.giveUp(cell), ErrEnded
+	}
+}
+
+// isStopped reports whether the learner has stopped cleanly, and has left the log for its return.
+func (l *Log) isStopped() bool { return l.memory.word32(atStopped).Load() != 0 }
 
 // explain adds the reason for a missing answer, if known, to a context's error.
 func (l *Log) explain(err error) error {

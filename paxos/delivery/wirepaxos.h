@@ -138,17 +138,22 @@ static inline struct timespec *wirepaxos_deadline(struct timespec *deadline, int
 	return deadline;
 }
 
+/* Returns whether no learner has the log open. */
+static inline int wirepaxos_is_down(wirepaxos *log)
+{
+	struct flock lock;
+	memset(&lock, 0, sizeof(lock));
+	lock.l_type = F_WRLCK;
+	lock.l_len = 1;
+	return fcntl(log->file, 36 /* F_OFD_GETLK */, &lock) == 0 && lock.l_type == F_UNLCK;
+}
+
 /* Ends a removed log whose learner is dead, and returns whether it did. */
 static inline int wirepaxos_end_orphan(wirepaxos *log)
 {
 	const uint32_t ended = 1;
 	struct stat st;
-	struct flock lock;
-	memset(&lock, 0, sizeof(lock));
-	lock.l_type = F_WRLCK;
-	lock.l_len = 1;
-	return fstat(log->file, &st) == 0 && st.st_nlink == 0 &&
-	       fcntl(log->file, 36 /* F_OFD_GETLK */, &lock) == 0 && lock.l_type == F_UNLCK &&
+	return fstat(log->file, &st) == 0 && st.st_nlink == 0 && wirepaxos_is_down(log) &&
 	       lseek(log->file, 392, SEEK_SET) == 392 && write(log->file, &ended, 4) == 4;
 }
 
@@ -269,7 +274,9 @@ static inline int wirepaxos_judge(wirepaxos *log, uint64_t revision)
 			return log->proved <= end ? WIREPAXOS_VALUE : WIREPAXOS_OTHER_HISTORY;
 		end = wirepaxos_get64(runs + 16 * count + 8);
 	}
-	return revision % 2 != 0 ? WIREPAXOS_NONE : WIREPAXOS_OTHER_HISTORY;
+	if (revision % 2 != 0 || (wirepaxos_get32(log->memory + 392) == 0 && wirepaxos_is_down(log)))
+		return WIREPAXOS_NONE;
+	return WIREPAXOS_OTHER_HISTORY;
 }
 
 /* Closes the log. The tray goes back too. */
@@ -500,7 +507,7 @@ static inline int wirepaxos_submit(wirepaxos *log, const void *data, uint32_t le
 		wirepaxos_set32(log->tray + 4, 1);
 		if (wirepaxos_get32(state) == 3)
 			break;
-		if (wirepaxos_get32(log->memory + 392) != 0)
+		if (wirepaxos_get32(log->memory + 392) != 0 || wirepaxos_get32(log->memory + 428) != 0)
 			error = ESHUTDOWN;
 		else if (!wirepaxos_sleep(log, log->tray, beat, limit))
 			error = ETIMEDOUT;
@@ -513,7 +520,9 @@ static inline int wirepaxos_submit(wirepaxos *log, const void *data, uint32_t le
 	status = wirepaxos_get32(cell + 4);
 	*position = wirepaxos_get64(cell + 8);
 	wirepaxos_set32(state, 0);
-	if (status == WIREPAXOS_NOT_APPLIED)
+	if (status != WIREPAXOS_APPLIED && wirepaxos_get32(log->memory + 428) != 0)
+		errno = ESHUTDOWN;
+	else if (status == WIREPAXOS_NOT_APPLIED)
 		errno = ENOTSUP;
 	return (int)status;
 }

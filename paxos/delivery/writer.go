@@ -148,6 +148,7 @@ func (w *Writer) begin(path string, want layout, f *cluster.File) error {
 // nameDurable begins a start in a cluster on disk, whose history is known from its file.
 func (w *Writer) nameDurable() {
 	w.setCatchingUp(true)
+	w.memory.word32(atStopped).Store(0)
 	w.runs.Base = HistoryOf(w.cluster, 0)
 	w.name(w.runs.Base)
 }
@@ -317,8 +318,11 @@ func (w *Writer) stopWaking() {
 	}
 }
 
+// Trouble returns a health warning, or "". It is safe for concurrent use.
+func (w *Writer) Trouble() string { return w.archive.trouble() }
+
 // Close releases the log. With storage "wal" the file stays for the learner's next start, and
-// readers wait for that. Otherwise the log ends, and its file is removed. Readers can still read
+// readers wait for that, while submitters fail. Otherwise the log ends, and its file is removed. Readers can still read
 // what was published.
 func (w *Writer) Close() error { return w.close(w.cluster == nil || !isDurable(w.cluster)) }
 
@@ -332,6 +336,9 @@ func (w *Writer) close(ends bool) error {
 	w.closed = true
 	if ends {
 		w.file.end()
+	} else {
+		w.memory.word32(atStopped).Swap(1)
+		w.submissions.abandon()
 	}
 	if err := errors.Join(unix.Munmap(w.memory), unix.Close(w.file.fd)); err != nil {
 		return w.file.errorf("close: %w", err)

@@ -111,6 +111,9 @@ func (l *Loop) answers() map[string]control.Answer {
 
 func (l *Loop) status() (*control.Status, error) {
 	s, err := l.Process.Status()
+	if err == nil && l.log != nil && l.log.Trouble() != "" {
+		s.Trouble = append(s.Trouble, l.log.Trouble())
+	}
 	if err == nil && l.Status != nil {
 		l.Status(s)
 	}

@@ -118,6 +118,7 @@ type events struct {
 	Emitter        // belongs to the holder of applier.using
 	run     uint64 // paxos.Delivery.Run of the last instance; likewise
 	eventSync
+	knowsRuns  bool   // runs covers the events that a database is ahead by; likewise
 	positioned []byte // memory for withPosition; likewise
 
 	emitter *Emitter            // for the state machine; nil: it cannot emit
@@ -189,13 +190,6 @@ func (e *events) endReplay() {
 	}
 }
 
-// noteCaughtUp runs on the applier, once it has reached the cluster's present run.
-func (e *events) noteCaughtUp() {
-	if e.ring != nil {
-		e.ring.SetCatchingUp(false)
-	}
-}
-
 // KeepsEvents implements storage.Service.
 func (f *feeder) KeepsEvents() bool { return f.to.events.ring != nil }
 
@@ -256,9 +250,10 @@ func (a *applier) beginRun(run uint64) {
 	e := &a.events
 	e.run = run
 	next := runs.Run{History: delivery.HistoryOf(e.file, run), First: e.count}
-	if e.stored != nil && a.position < a.database.stored {
-		// The database has later events, and the ring has not named the run's first one. So it
-		// takes over the run before, whose positions then prove nothing here.
+	e.runs.Cut(e.count)
+	if e.stored != nil && a.position < a.database.stored && !e.knowsRuns {
+		// The database has later events, and the ring does not show whether this run has any. So
+		// it takes over the run before, whose positions then prove nothing here.
 		next.First = 0
 		if all := e.runs.Runs(); len(all) > 0 {
 			next.First = all[len(all)-1].First

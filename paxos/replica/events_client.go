@@ -166,7 +166,8 @@ func (s *Subscription) explain(err error) error {
 	case s.follower.Served():
 		return err
 	case why == "":
-		why = "no replica answers followers, which needs a release after 0.10.0"
+		why = "no replica that answers serves followers: start one that has Config.Events, and " +
+			"a release after 0.10.0"
 	}
 	return fmt.Errorf("replica: %w: %s", err, why)
 }

@@ -9,8 +9,11 @@ import (
 	"time"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/delivery"
+	"wirepaxos/paxos/internal/core/runs"
+	"wirepaxos/paxos/internal/core/wire"
 )
 
 func (e *emitting) closeAll() {
@@ -52,6 +55,52 @@ func TestFollowerNoticesARestoreOfAll(t *testing.T) {
 			t.Errorf("a follower of lost events gets %v", err)
 		}
 	}
+}
+
+// sparingLedger emits only the commands "e".
+type sparingLedger struct{ emittingLedger }
+
+func (m *sparingLedger) Apply(c Command) []byte {
+	if string(c.Data) == "e" {
+		return m.emittingLedger.Apply(c)
+	}
+	return m.ledger.Apply(c)
+}
+
+// A start meets runs without events in the commands that its database has.
+func TestDatabaseKeepsItsRuns(t *testing.T) {
+	t.Parallel()
+	m, rings := &sparingLedger{}, t.TempDir()
+	file, _ := cluster.FromPeers("127.0.0.1:" + fmt.Sprint(freePort(t)))
+	cfg := Config{File: file, Node: 1, StateDir: t.TempDir(), Machine: m, Bootstrap: true,
+		Events: EventRing{Name: "events", Dir: rings, Bytes: smallRing}}
+	var positions []EventPosition
+	for _, command := range []string{"e", "e", "-", "e", "-", "-", "e"} {
+		r, err := Open(cfg)
+		must(t, err)
+		until(t, "the level rises", func() bool {
+			s, err := r.Status()
+			return err == nil && s.Learners[0].Level.Library >= wire.LevelRuns
+		})
+		_, err = r.Submit(within(t, time.Minute), []byte(command))
+		must(t, err)
+		r.Peek(func() {
+			at, _ := r.EventPosition()
+			positions = append(positions, at)
+			for _, at := range positions {
+				if r.applier.events.runs.Check(at.History, at.Index) != runs.Continues {
+					t.Errorf("start %d has forgotten %v", len(positions), at)
+				}
+			}
+		})
+		must(t, r.Close())
+	}
+}
+
+func freePort(t *testing.T) uint16 {
+	port, err := cluster.FreePorts(1)
+	must(t, err)
+	return port
 }
 
 func TestEventsOutlastARebootOfAll(t *testing.T) {

@@ -117,10 +117,14 @@ func (e *events) restored(found emitted) {
 // skipTo follows a database that is ahead of its checkpoint. Only the ring knows where the runs in
 // between began.
 func (e *events) skipTo(count uint64) {
+	e.knowsRuns = count == e.count
 	e.count = count
 	if e.ring == nil {
 		return
 	}
+	oldest, next := e.ring.Bounds()
+	hasLatest := oldest < next && next >= count
+	e.knowsRuns = e.knowsRuns || hasLatest
 	for _, r := range e.ring.Runs().Runs() {
 		if r.First < count {
 			e.runs.Begin(r)

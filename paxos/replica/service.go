@@ -86,6 +86,10 @@ func (s *service) Read(now paxos.Time, l *paxos.Learner, out *paxos.Outbox) (due
 // noteLearner records how far the learner lags, and refuses all requests once it has ended.
 func (s *service) noteLearner(now paxos.Time, l *paxos.Learner) {
 	s.to.events.noteLearner(l)
+	if ring := s.to.events.ring; ring != nil {
+		isRestoring := l.Frozen() || s.queue.jumped.Load() || !s.queue.caughtUp.Load()
+		ring.SetCatchingUp(isRestoring || !l.Fresh(now))
+	}
 	s.behind = l.Behind()
 	s.backlog, s.lags = l.Backlog(now)
 	if s.callee != nil {

@@ -262,6 +262,9 @@ func (w *watchdog) complete(to *control.Status) *control.Status {
 	if ring := w.applier.events.ring; ring != nil {
 		to.Events = cmp.Or(to.Events, &control.EventsStatus{})
 		to.Events.Oldest, to.Events.Next = ring.SafeBounds()
+		if warning := ring.Trouble(); warning != "" {
+			to.Trouble = append(to.Trouble, warning)
+		}
 	}
 	if w.config.Status != nil {
 		to.Application = map[string]float64{}

@@ -41,6 +41,7 @@ const leakedAfter = time.Minute
 
 // Relay serves one log.
 type Relay struct {
+	config   Config
 	listener *connlimit.Listener
 	ctx      context.Context // of Run
 	running  sync.WaitGroup
@@ -72,9 +73,10 @@ func OpenContext(ctx context.Context, c Config) (*Relay, error) {
 		return nil, errors.Join(fmt.Errorf("--listen %s: %w", c.Listen, err), l.Close())
 	}
 	listener = loopback.WithTwin(listener)
-	return &Relay{log: l, listener: &connlimit.Listener{Listener: listener, Grace: leakedAfter,
+	limited := &connlimit.Listener{Listener: listener, Grace: leakedAfter,
 		Max:     func() int { return min(maxClients, sys.ReadFiles().Clients) },
-		Refusal: "-ERR max number of clients reached\r\n"}}, nil
+		Refusal: "-ERR max number of clients reached\r\n"}
+	return &Relay{config: c, log: l, listener: limited}, nil
 }
 
 // Addr returns the address on which the relay listens.
@@ -124,6 +126,9 @@ func (r *Relay) follow(ctx context.Context) error {
 			continue
 		}
 		next, err := r.log.Reopen(ctx)
+		if errors.Is(err, delivery.ErrOtherHistory) { // each client's id names its own
+			next, err = delivery.OpenContext(ctx, r.config.Dir, r.config.Ring)
+		}
 		if err != nil {
 			return err
 		}

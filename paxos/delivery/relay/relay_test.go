@@ -345,6 +345,19 @@ func TestIDNamesItsHistory(t *testing.T) {
 	}
 }
 
+func TestRelayOutlivesItsCluster(t *testing.T) {
+	l := newLearner(t)
+	c := dial(t, newRelay(t, l))
+	c.expect("0-H", "XADD log * v one")
+	c.send("XREAD", "BLOCK", "0", "STREAMS", "log", "0-H")
+	l.stop()
+	l.file.Cluster++
+	l.start()
+	if got := c.reply(); !strings.HasPrefix(got, "-HISTORY") {
+		t.Errorf("a client that waited got %s", got)
+	}
+}
+
 // The relay outlives its learner, and ids go on.
 func TestLearnerRestarts(t *testing.T) {
 	l := newLearner(t)
@@ -353,8 +366,12 @@ func TestLearnerRestarts(t *testing.T) {
 	c.expect("0-H", "XADD log * v one")
 	c.send("XREAD", "BLOCK", "0", "STREAMS", "log", "0-H")
 	l.stop()
-	l.start()
 	other := dial(t, r)
+	other.send("XADD", "log", "*", "v", "never")
+	if got := other.reply(); !strings.Contains(got, "NOTAPPLIED") || !strings.Contains(got, "ended") {
+		t.Errorf("while the learner is stopped, XADD gets %s", got)
+	}
+	l.start()
 	var got string
 	stalltest.Poll{Timeout: testTimeout}.Await(t, "the relay takes values again", func() bool {
 		other.send("XADD", "log", "*", "v", "two")
