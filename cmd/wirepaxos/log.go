@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -15,12 +16,12 @@ import (
 func newLog() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "log",
-		Short: "Inspect the write-ahead logs of stopped nodes",
+		Short: "Inspect the write-ahead logs of stopped nodes, or a backup",
 		Long: `With storage = "wal" a node keeps a log in its state directory: its acceptor's
 promises and votes, and what its learner has delivered since the checkpoint.
 These commands read all logs in a directory and change nothing. End the nodes
 first: a log that is being written may look damaged. "wirepaxos admin verify"
-checks a running node.` + usage.More +
+checks a running node. Given a file of "wirepaxos admin backup", they verify it.` + usage.More +
 			`For each damage they name file and offset, and say what the next start does. A
 learner fetches lost state from another node. An acceptor that has lost votes
 rejoins, provided that the others are a majority. Damage to data that no start
@@ -38,10 +39,14 @@ needs has no effect. The state record (NAME.state-1 and -2) is not checked.`,
 func newLogReader(name, short string, text func(*wal.Report) string) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
-		Use: name + " DIR", Short: short, Args: cobra.ExactArgs(1),
-		Long:    short + ".\n\nThe exit status is 1 if a log has damage that a start cannot ignore.",
+		Use: name + " DIR|BACKUP", Short: short, Args: cobra.ExactArgs(1),
+		Long: short + ".\n\nA file, or - for standard input, is read as a backup. The exit status " +
+			"is 1 if that\nis damaged, or if a log has damage that a start cannot ignore.",
 		Example: "  wirepaxos log " + name + " " + defaultState,
 		RunE: func(_ *cobra.Command, args []string) error {
+			if info, err := os.Stat(args[0]); args[0] == "-" || (err == nil && !info.IsDir()) {
+				return inspectBackup(args[0], asJSON)
+			}
 			all, err := readLogs(args[0])
 			if err != nil {
 				return err
@@ -66,6 +71,26 @@ func newLogReader(name, short string, text func(*wal.Report) string) *cobra.Comm
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print a JSON array, with an object for each log")
 	return c
+}
+
+func inspectBackup(path string, asJSON bool) (err error) {
+	file := os.Stdin
+	if path != "-" {
+		file, err = os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+	}
+	b, err := node.VerifyBackup(file)
+	if err != nil {
+		return control.Failed("%s: %w", path, err)
+	}
+	if asJSON {
+		return cli.PrintJSON(b)
+	}
+	fmt.Printf("%s: intact %v\n", path, b)
+	return nil
 }
 
 // readLogs reads all logs in a directory.

@@ -26,10 +26,15 @@ the package installs in /usr/share/doc/wirepaxos:
   --state, --keep  "A lost quorum"
   --from, --out    "Recovery with a cluster file"
   --before         "A command that never ends"
+  --backup         "Restoring a backup"
   --drill          "Trying out a backup"` + usage.More +
 	`A cluster that runs with --peers needs only --state: its directories describe it
 in founded.toml, and they hold the new cluster afterwards. A cluster that runs
 with a file needs that file as --from, and goes on with the file of --out.
+
+With --backup the directories are empty, and get the state in that file. --peers
+or --from lists the new cluster's nodes, and the directories are theirs in that
+order.
 
 The command also reads the files that a node has set aside, lost-* and
 *.damaged, so leave them as they are.
@@ -51,17 +56,21 @@ func refuseBareDirectories(_ *cobra.Command, args []string) error {
 }
 
 func newClusterRecover() *cobra.Command {
-	var from, out string
+	var from, out, backup, peers string
 	dirs := node.HostDirs(nil)
 	c := &cobra.Command{
 		Use:   "recover",
-		Short: "Force a new cluster from surviving state directories",
+		Short: "Force a new cluster from state directories, or from a backup",
 		Long:  recoverText,
 		Example: `  wirepaxos cluster recover --state /var/lib/paxoskv
   wirepaxos cluster recover --state dir1 --state dir2
-  wirepaxos cluster recover --state dir1 --from cluster.toml --out new.toml`,
+  wirepaxos cluster recover --state dir1 --from cluster.toml --out new.toml
+  wirepaxos cluster recover --backup ledger.backup --peers a,b,c --state dir`,
 		Args: refuseBareDirectories,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if backup != "" || peers != "" {
+				return runRestore(dirs, backup, peers, from, out)
+			}
 			if len(dirs.Names) == 0 {
 				return errors.New("--state is missing: name each surviving state directory. With " +
 					"storage \"memory\", begin an empty cluster by " +
@@ -85,7 +94,39 @@ func newClusterRecover() *cobra.Command {
 		"file of the old cluster (default: "+foundedFile+" in the state directories)")
 	c.Flags().StringVar(&out, "out", "",
 		"file to create for the new cluster; one that runs with --peers needs none")
+	c.Flags().StringVar(&backup, "backup", "", "file of admin backup to recover from")
+	c.Flags().StringVar(&peers, "peers", "", "with --backup: addresses of the new cluster's replicas")
+	for _, other := range []string{"keep", "before", "drill"} {
+		c.MarkFlagsMutuallyExclusive("backup", other)
+	}
 	return c
+}
+
+// runRestore makes a cluster of a backup. Its nodes are those of peers, or of the file from.
+func runRestore(dirs *node.StateDirs, backup, peers, from, out string) (err error) {
+	var f *cluster.File
+	switch {
+	case backup == "":
+		return errors.New("--peers needs --backup: state directories know their cluster's members")
+	case len(dirs.Names) == 0:
+		return errors.New("--state is missing: name an empty state directory for the first replica")
+	case peers != "" && from == "" && out == "":
+		f, err = cluster.FromPeers(peers)
+	case peers == "" && from != "":
+		f, err = loadFile(from)
+	default:
+		return errors.New("--backup needs the new cluster's nodes: either --peers, or a cluster " +
+			"file as --from with --out")
+	}
+	if err != nil {
+		return err
+	}
+	if f.Cluster != 0 && out == "" {
+		return errors.New("--out is missing: name the file to create for the new cluster")
+	}
+	return createClusterFile(out, func() (*cluster.File, error) {
+		return f, dirs.Restore(backup, f, cluster.New().Cluster, os.Stderr)
+	})
 }
 
 // runRecover recovers the cluster in the file from, and creates the file out. Either may be "".
@@ -99,13 +140,21 @@ func runRecover(dirs *node.StateDirs, from, out string) (err error) {
 			return err
 		}
 	}
-	recoverTo := func(w io.Writer) error {
+	return createClusterFile(out, func() (*cluster.File, error) {
 		f, err := loadFile(from)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		dirs.Housekeeping = housekeeping.Is
 		_, err = dirs.BeginAnew(f, cluster.New().Cluster, os.Stderr)
+		return f, err
+	})
+}
+
+// createClusterFile runs a recovery, and writes the new cluster's file unless out is "".
+func createClusterFile(out string, run func() (*cluster.File, error)) error {
+	recoverTo := func(w io.Writer) error {
+		f, err := run()
 		if err != nil {
 			return err
 		}

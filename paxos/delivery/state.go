@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"bufio"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -8,6 +9,7 @@ import (
 
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/runs"
+	"wirepaxos/paxos/internal/shell/app"
 )
 
 // state is the application of a learner whose log is published. Its state is the number of values,
@@ -29,6 +31,20 @@ func (s state) Checkpoint() func(io.Writer) error {
 	})
 }
 
+// Backup implements app.Archive. The table and the values follow the number.
+func (s state) Backup() func(io.Writer) error {
+	count := s.w.count
+	b := s.w.learned.Append(le.AppendUint64(le.AppendUint64(nil, magic), count))
+	return func(w io.Writer) error {
+		if _, err := w.Write(b); err != nil || s.id != s.w.learner {
+			return err
+		}
+		return s.w.export(w, 0, count)
+	}
+}
+
+var _ app.Archive = state{}
+
 // Restore ignores the state of any other application, which the learner may have had before.
 func (s state) Restore(r io.Reader) error {
 	var words [2]uint64
@@ -48,6 +64,12 @@ func (s state) Restore(r io.Reader) error {
 	defer w.moving.Unlock()
 	if t.Base == w.learned.Base { // else it is of the cluster before a disaster recovery
 		w.learned = t
+	}
+	values := bufio.NewReader(r)
+	if _, err := values.Peek(1); err != io.EOF {
+		if err := w.load(values); err != nil {
+			return err
+		}
 	}
 	w.count = words[1]
 	w.restore(&w.learned, w.count)

@@ -146,6 +146,9 @@ func (w *Writer) load(r io.Reader) error {
 	if w != nil && w.history() == 0 { // a cluster in memory
 		w.name(t.Base)
 	}
+	if w != nil && isDurable(w.cluster) && t.Base != w.history() {
+		t = runs.Table{Base: w.history()} // they are of the backup that this cluster began with
+	}
 	takes := w != nil && t.Base == w.history()
 	if takes {
 		w.dropOtherHistory(&t, until)

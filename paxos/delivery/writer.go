@@ -36,6 +36,12 @@ func (c Config) resolve() (path string, bytes int, err error) {
 	return path, bytes, err
 }
 
+// Check returns the error that a wrong name or size would cause.
+func (c Config) Check() error {
+	_, _, err := c.resolve()
+	return err
+}
+
 // Writer publishes the log of a learner. Its loop calls it.
 type Writer struct {
 	output

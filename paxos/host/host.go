@@ -181,5 +181,6 @@ func (h *Host) Answers() map[string]control.Answer {
 	}
 	all := control.JoinAnswers(list, "handover", "members", "verify")
 	all["capture"] = node.AnswerCapture(processes)
+	all["backup"] = node.AnswerBackup(processes, h.loops[0].CatchUp)
 	return all
 }

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,6 +22,8 @@ type Loop struct {
 	Answers map[string]control.Answer
 	// Status adds the application's metrics and health warnings to each status. It may be nil.
 	Status func(*control.Status)
+	// CatchUp is that of node.AnswerBackup, for a host of one loop. It may be nil.
+	CatchUp func(context.Context) error
 
 	log *delivery.Writer // nil: no log is published
 }

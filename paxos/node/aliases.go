@@ -1,9 +1,11 @@
 package node
 
 import (
+	"context"
 	"io"
 
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/internal/shell/backup"
 	"wirepaxos/paxos/internal/shell/config"
 	"wirepaxos/paxos/internal/shell/recovery"
 	"wirepaxos/paxos/internal/shell/statedir"
@@ -17,6 +19,8 @@ type (
 	Sizes = config.Sizes
 	// StateDirs are the state directories that disaster recovery reads, and its options.
 	StateDirs = recovery.StateDirs
+	// Backup describes a file of `admin backup`.
+	Backup = backup.Manifest
 )
 
 // UsualSizes returns the default sizes.
@@ -42,6 +46,15 @@ func BeginAnew(f *cluster.File, id uint64, dirs []string, output io.Writer) erro
 	_, err := HostDirs(dirs).BeginAnew(f, id, output)
 	return err
 }
+
+// FetchBackup copies a backup of the process behind a control socket to w. tell gets its progress.
+func FetchBackup(ctx context.Context, socket string, w io.Writer, tell func(line string)) (*Backup,
+	error) {
+	return backup.Fetch(ctx, socket, w, tell)
+}
+
+// VerifyBackup reads a backup to its end. It fails unless every byte is right.
+func VerifyBackup(r io.Reader) (*Backup, error) { return backup.Verify(r) }
 
 // StateFiles is one node's part of a state directory.
 type StateFiles = statedir.State

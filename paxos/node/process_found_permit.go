@@ -73,3 +73,14 @@ func (w *founding) awaitRestart(ctx context.Context, why error) error {
 	<-ctx.Done()
 	return fmt.Errorf("%w while %s", context.Cause(ctx), text)
 }
+
+// bootstrapWarning returns a health warning if the permission has outlasted the first start, or "".
+func (p *Process) bootstrapWarning() string {
+	hadState := len(p.node.roles.learners) > 0 && p.Resumed()
+	if !p.spec.Bootstrap || !p.spec.File.Bootstraps() || !hadState {
+		return ""
+	}
+	return "this node has a cluster, and still runs with --bootstrap, its variable or " +
+		"Config.Bootstrap: restart it without that. A start of all nodes without their disks " +
+		"would begin an empty cluster"
+}

@@ -73,6 +73,9 @@ func (p *Process) checkPrograms() {
 // explain derives health warnings from a status, off the loop.
 func (p *Process) explain(s *control.Status) {
 	p.explainPorts(s)
+	if warning := p.bootstrapWarning(); warning != "" {
+		s.Trouble = append(s.Trouble, warning)
+	}
 	s.Disks = p.diskStatus()
 	for _, d := range s.Disks {
 		for _, damage := range d.Damages {

@@ -6,9 +6,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
@@ -144,18 +147,39 @@ func (a *applier) initEvents(f *cluster.File) {
 	}
 }
 
+// checkEvents returns an error if c.Events cannot work.
+func (c *Config) checkEvents() error {
+	_, onDisk := c.Machine.(DiskMachine)
+	_, counts := c.Machine.(EmittingDiskMachine)
+	switch {
+	case c.Events == EventRing{}:
+		return nil
+	case c.Events.Name == "":
+		return errors.New("Config.Events needs a Name")
+	case onDisk && !counts:
+		return fmt.Errorf("Config.Events is set, and %T is a DiskMachine without the method "+
+			"Emitted: see EmittingDiskMachine", c.Machine)
+	}
+	if dir := c.Events.Dir; dir != "" && filepath.Clean(dir) != filepath.Clean(c.StateDir) {
+		if err := unix.Access(dir, unix.W_OK|unix.X_OK); err != nil {
+			return fmt.Errorf("Config.Events: Dir %s: %w", dir, err)
+		}
+	}
+	return c.Events.config().Check()
+}
+
+func (r EventRing) config() delivery.Config {
+	return delivery.Config{Name: r.Name, Dir: r.Dir, Bytes: r.Bytes}
+}
+
 // openEvents opens the ring of events, after the database.
 func (r *Replica) openEvents(c *Config) (err error) {
 	e := &r.applier.events
-	switch {
-	case c.Events == EventRing{}:
-	case c.Events.Name == "":
-		return errors.New("Config.Events needs a Name")
-	case e.emitter == nil:
-		return fmt.Errorf("Config.Events is set, and %T is a DiskMachine without the method "+
-			"Emitted: see EmittingDiskMachine", c.Machine)
-	default:
-		ring := delivery.Config{Name: c.Events.Name, Dir: c.Events.Dir, Bytes: c.Events.Bytes}
+	if err = c.checkEvents(); err != nil {
+		return err
+	}
+	if c.Events.Name != "" {
+		ring := c.Events.config()
 		if ring.Dir == "" && r.applier.local != nil {
 			ring.Dir = c.StateDir
 		}

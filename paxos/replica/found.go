@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ import (
 // Such clusters can share a state directory if they differ in the setting "group" and in all
 // addresses. The first one uses the directory itself, and each later one its subdirectory group-N.
 func OpenContext(ctx context.Context, c Config) (r *Replica, err error) {
-	if err := c.File.CheckDurable(); err != nil {
+	if err := cmp.Or(c.File.CheckDurable(), c.checkEvents()); err != nil {
 		return nil, err
 	}
 	if c.File.Cluster != 0 {

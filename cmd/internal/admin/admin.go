@@ -14,13 +14,13 @@ import (
 func newAdmin() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "admin",
-		Short: "Begin a cluster, show health, move the leader, change members",
+		Short: "Begin a cluster, show health, change members, make a backup",
 		Long:  withFinderHelp("These commands talk to nodes through their control sockets."),
 		Example: `  wirepaxos admin status
   wirepaxos admin members list`,
 	}
 	c.AddCommand(newAdminStatus(), newAdminHandover(), newAdminMembers(), newAdminVerify(),
-		newAdminTrust(), newAdminBootstrap())
+		newAdminTrust(), newAdminBootstrap(), newAdminBackup())
 	return c
 }
 

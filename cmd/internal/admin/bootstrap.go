@@ -15,6 +15,8 @@ const (
 	bootstrapPoll = control.PermitFor / 20
 	// startGrace is how long the command looks for a node that was started just before it.
 	startGrace = 3 * time.Second
+	// A new cluster gets serviceBound to serve, and wellGrace more until all its members do.
+	serviceBound, wellGrace = time.Minute, 5 * time.Second
 )
 
 func newAdminBootstrap() *cobra.Command {
@@ -23,7 +25,8 @@ func newAdminBootstrap() *cobra.Command {
 		Short: "Begin a new, empty cluster",
 		Long: `Begins a new cluster from nodes that wait with empty state directories. Run it
 once, at any of them. It waits for all listed nodes, and names those that are
-missing. If the cluster exists, it changes nothing.
+missing. It returns when the new cluster serves. If the cluster exists, it
+changes nothing.
 
 Do not run it for a cluster that has had data, whose disks may only be missing.` + usage.More +
 			`The permission ends two seconds after the command, and is stored nowhere. A node
@@ -101,6 +104,7 @@ func awaitBootstrap(socket string, b control.Bootstrap) (err error) {
 			"ends in _NO_BOOTSTRAP: for a new cluster, restart all listed nodes without it")
 	case b.State == control.BootstrapBegan:
 		fmt.Fprintln(stdout, "a new cluster has begun")
+		return awaitService(socket)
 	case b.Text != "":
 		fmt.Fprintf(stdout, "the cluster exists already: nothing was changed. This node is %s\n",
 			b.Text)
@@ -108,4 +112,34 @@ func awaitBootstrap(socket string, b control.Bootstrap) (err error) {
 		fmt.Fprintln(stdout, "the cluster exists already: nothing was changed")
 	}
 	return nil
+}
+
+// awaitService waits until a new cluster serves.
+func awaitService(socket string) error {
+	began := time.Now()
+	downAt := began
+	for ; ; time.Sleep(bootstrapPoll) {
+		worst, why := control.Well, ""
+		answers := control.AskProcesses([]string{socket}, 0)
+		for i, a := range answers { // one for each group
+			if a.Status == nil {
+				return control.Failed("the node does not serve: see its log. %s", a.Error)
+			}
+			if verdict, text := control.Judge(answers[i : i+1]); verdict > worst {
+				worst, why = verdict, text
+			}
+		}
+		switch {
+		case worst == control.Well:
+			return nil
+		case worst == control.Degraded && time.Since(downAt) > wellGrace:
+			fmt.Fprintln(stderr, "it serves, but needs attention: see `wirepaxos admin status`")
+			return nil
+		case worst == control.Degraded:
+		case time.Since(began) > serviceBound:
+			return control.Failed("it does not serve yet: %s; see `wirepaxos admin status`", why)
+		default:
+			downAt = time.Now()
+		}
+	}
 }

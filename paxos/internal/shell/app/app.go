@@ -1,7 +1,11 @@
 // Package app declares the parts of node.Service that the journal and the snapshots ask for.
 package app
 
-import "wirepaxos/paxos"
+import (
+	"io"
+
+	"wirepaxos/paxos"
+)
 
 // Timed is a node.State that measures its work.
 type Timed interface {
@@ -13,6 +17,12 @@ type Timed interface {
 type Database interface {
 	// Ahead reports whether the database may have more than the learner has delivered.
 	Ahead() bool
+}
+
+// Archive is a node.State whose checkpoints leave out what it keeps in files of its own.
+type Archive interface {
+	// Backup is Checkpoint with all of that. Restore takes its result.
+	Backup() (write func(io.Writer) error)
 }
 
 // Publisher is a node.State that may keep events for followers.

@@ -89,7 +89,7 @@ func Complete(given *cluster.File, list bootstrap.Charter, s bootstrap.Status) (
 	*cluster.File, error) {
 	f := *given
 	f.Cluster, f.Groups, f.Firsts, f.Seeds = s.Cluster, nil, nil, given.Acceptors()
-	err := readSettings(&f, s.Settings)
+	err := ReadSettings(&f, s.Settings)
 	if err == nil {
 		err = relist(&f, list, s, 0)
 	}
@@ -99,7 +99,8 @@ func Complete(given *cluster.File, list bootstrap.Charter, s bootstrap.Status) (
 	return &f, f.Validate()
 }
 
-func readSettings(f *cluster.File, settings []string) error {
+// ReadSettings gives f the settings that Settings has returned for another file.
+func ReadSettings(f *cluster.File, settings []string) error {
 	for _, setting := range settings {
 		key, value, _ := strings.Cut(setting, "=")
 		for _, s := range pinnedSettings(f) {
@@ -123,7 +124,7 @@ func Relist(given *cluster.File, before bootstrap.Charter, s bootstrap.Status) (
 // PortOffset returns how far the UDP ports of the file's group lie above those that c lists.
 func PortOffset(f *cluster.File, c bootstrap.Charter) uint16 {
 	var all cluster.File
-	_ = readSettings(&all, c.Settings) // Complete has read them
+	_ = ReadSettings(&all, c.Settings) // Complete has read them
 	return uint16(max(0, slices.Index(all.Groups, f.Group)))
 }
 
@@ -202,7 +203,7 @@ func CheckNew(f *cluster.File, c bootstrap.Charter, address string) error {
 	all := *f
 	all.UDPPort -= PortOffset(f, c)
 	all.Nodes, all.Retired = nil, nil
-	err := readSettings(&all, c.Settings) // it has all groups again
+	err := ReadSettings(&all, c.Settings) // it has all groups again
 	for i, server := range append(c.Current().Servers, bootstrap.Server{Address: address}) {
 		n, wrong := ParseAddress(server.Address, 0)
 		n.ID = uint16(i + 1)

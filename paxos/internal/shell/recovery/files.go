@@ -15,7 +15,6 @@ import (
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/shell/remedy"
 	"wirepaxos/paxos/internal/shell/statedir"
-	"wirepaxos/paxos/internal/shell/statefile"
 	"wirepaxos/paxos/internal/shell/storage"
 	"wirepaxos/paxos/wal"
 )
@@ -24,7 +23,7 @@ import (
 
 // file is a segment or a checkpoint, in use or set aside.
 type file struct {
-	disk    statefile.Disk
+	disk    opener
 	path    string
 	role    cluster.Roles // of the log that it is a segment of; 0: it is a checkpoint
 	segment int
@@ -33,6 +32,11 @@ type file struct {
 	aside      bool // a start has renamed or copied it
 	orphan     bool // because the state record was lost
 	unreadable bool // in part, and the operator has accepted that
+}
+
+// opener is the part of a statefile.Disk that reads.
+type opener interface {
+	Open(path string) (io.ReadCloser, error)
 }
 
 // lostPrefix begins the name of an orphan.

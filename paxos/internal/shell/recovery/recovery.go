@@ -13,6 +13,8 @@
 //
 // The old cluster's files are not modified, except that the bootstrap state is replaced (repin.go).
 // That may end another cluster (others.go).
+//
+// A backup takes the place of steps 1 to 3 (backup.go).
 package recovery
 
 import (
