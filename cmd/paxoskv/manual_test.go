@@ -135,6 +135,41 @@ func TestRunbookMoves(t *testing.T) {
 	redistest.Start(t, "--dir", folder, "--appendonly", "yes").Has(source.Describe())
 }
 
+// A store is backed up, and a machine that never was a member gets its keys.
+func TestLongOperationsBacksUp(t *testing.T) {
+	tier.Long(t)
+	folder, tool := t.TempDir(), systemtest.Program(t, "cmd/wirepaxos")
+	s := newSoak(t, drawSeed(), 3, "")
+	s.found(setup{})
+	do := func(m *machine, command, want string) {
+		s.through(m, "answers "+command, func(c *session) bool {
+			reply, _ := c.do(command)
+			return strings.Contains(reply, want)
+		})
+	}
+	do(s.voters[0], "SET k before", "OK")
+
+	spare := s.machines[3]
+	m := &manual{t: t, folder: folder, store: spare.address, peer: spare.peer,
+		here: strings.NewReplacer("/var/backups", folder, "/var/lib", folder,
+			"10.0.1.1,10.0.1.2,10.0.1.3", spare.peer)}
+	t.Setenv("PATH", filepath.Dir(tool)+":"+os.Getenv("PATH"))
+	must(t, os.Symlink(s.voters[1].control, folder+"/control"))
+	lines := m.lines("../../docs/operations.md", "## Backing up", 3)
+	m.start(lines[0] + " " + folder + "/control").succeeds("backup of cluster")
+	if info, err := os.Stat(folder + "/cluster.backup"); err != nil || info.Mode() != 0o600 {
+		t.Errorf("the file is %v, %v", info, err)
+	}
+	m.start(lines[1]).succeeds("intact")
+	m.start(lines[2]).succeeds("Next:")
+	restored := m.start(fmt.Sprintf("paxoskv serve --peers %s --state-dir %s/restored --listen %s",
+		spare.peer, folder, spare.address))
+	do(spare, "GET k", "before")
+	do(spare, "SET k after", "OK")
+	restored.signal(os.Interrupt)
+	restored.succeeds()
+}
+
 // The copy has the data of the backup, and the cluster goes on without hearing of it.
 func TestLongRunbookTriesBackup(t *testing.T) {
 	tier.Long(t)

@@ -40,8 +40,8 @@ func newLogReader(name, short string, text func(*wal.Report) string) *cobra.Comm
 	var asJSON bool
 	c := &cobra.Command{
 		Use: name + " DIR|BACKUP", Short: short, Args: cobra.ExactArgs(1),
-		Long: short + ".\n\nA file, or - for standard input, is read as a backup. The exit status " +
-			"is 1 if that\nis damaged, or if a log has damage that a start cannot ignore.",
+		Long: short + ".\n\nA file, or - for standard input, is read as a backup. The exit " +
+			"status is 1 if that\nis damaged, or if a log has damage that a start cannot ignore.",
 		Example: "  wirepaxos log " + name + " " + defaultState,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if info, err := os.Stat(args[0]); args[0] == "-" || (err == nil && !info.IsDir()) {

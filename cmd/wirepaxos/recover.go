@@ -26,8 +26,8 @@ the package installs in /usr/share/doc/wirepaxos:
   --state, --keep  "A lost quorum"
   --from, --out    "Recovery with a cluster file"
   --before         "A command that never ends"
-  --backup         "Restoring a backup"
-  --drill          "Trying out a backup"` + usage.More +
+  --drill          "Trying out a backup"
+  --backup         "Backing up", in operations.md` + usage.More +
 	`A cluster that runs with --peers needs only --state: its directories describe it
 in founded.toml, and they hold the new cluster afterwards. A cluster that runs
 with a file needs that file as --from, and goes on with the file of --out.

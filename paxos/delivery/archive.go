@@ -41,11 +41,12 @@ type archive struct {
 	Directory
 	writer *Writer
 
-	mu        sync.Mutex             // is held during a save
-	files     []span                 // in the order of their positions
-	stale     []span                 // may have values that the log has dropped; the next save removes them
-	failure   atomic.Pointer[string] // the warning since the last save that has succeeded
-	givingWay bool                   // the last checkpoint has found the disk full
+	mu        sync.Mutex // is held during a save
+	files     []span     // in the order of their positions
+	stale     []span     // may have values that the log has dropped; the next save removes them
+	givingWay bool       // the last checkpoint has found the disk full
+
+	failure atomic.Pointer[string] // why the last save has failed
 }
 
 // span is the positions of a file.

@@ -328,8 +328,8 @@ func (w *Writer) stopWaking() {
 func (w *Writer) Trouble() string { return w.archive.trouble() }
 
 // Close releases the log. With storage "wal" the file stays for the learner's next start, and
-// readers wait for that, while submitters fail. Otherwise the log ends, and its file is removed. Readers can still read
-// what was published.
+// readers wait for that, while submitters fail. Otherwise the log ends, and its file is removed.
+// Readers can still read what was published.
 func (w *Writer) Close() error { return w.close(w.cluster == nil || !isDurable(w.cluster)) }
 
 func (w *Writer) close(ends bool) error {

@@ -2,8 +2,9 @@ package replica
 
 import (
 	"fmt"
-	"net"
 	"sync"
+
+	"wirepaxos/internal/netlist"
 )
 
 // clientQueues has the NIC queues that the program's clients have bound. A second one would wait in
@@ -15,7 +16,7 @@ func reserveQueue(cfg *ClientConfig) (release func(), err error) {
 	if cfg.Interface == "" {
 		return func() {}, nil
 	}
-	nic, err := net.InterfaceByName(cfg.Interface)
+	nic, err := netlist.ByName(cfg.Interface)
 	if err != nil {
 		return func() {}, nil // the port explains that
 	}

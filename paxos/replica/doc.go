@@ -136,6 +136,7 @@
 //
 // Commands that a Client has in flight together have no order. DialStream returns a Stream, whose
 // commands are applied in the order of its offers. One thread polls it, and may be pinned.
+// With a ClientConfig.StreamName its successor goes on exactly where it has stopped.
 //
 // # Events
 //
@@ -251,6 +252,7 @@ package replica
 //	deadlines       deadline.go, clock.go
 //	remote clients  dial.go, client.go, pending.go; on the replica calls.go, apply_calls.go,
 //	                queries.go
+//	streams         stream*.go
 //	events          events*.go; followers in events_client.go, events_stream.go
 //	on disk         database.go, stuck.go
 //	on the loop     share.go, guest.go

@@ -128,7 +128,8 @@ func TestNamedStreamWithQueriesAllocatesNothing(t *testing.T) {
 	_, address, _ := openAlone(t, key, &echoer{})
 	s := dialStream(t, ClientConfig{Peers: address, KeyFile: key, StreamName: "gate"})
 	s.done = func(uint64, []byte, error) {}
-	query, command, answered := []byte("query"), []byte("0"), 0
+	query, command := []byte("query"), []byte("0")
+	answered := 0
 	plain := func(result []byte, _ error) { answered += len(result) / len(query) }
 	positioned := func(result []byte, _ EventPosition, _ error) { plain(result, nil) }
 	load := func() {

@@ -185,7 +185,7 @@ var (
 	simulated = regexp.MustCompile(`^paxos/(client|internal|node|seal|transfer|wal)/`)
 	realTime  = regexp.MustCompile(
 		`^paxos/(node/process\w*|node/internal/wiring/\w+|wal/(beside|writer)|` +
-			`internal/shell/recovery/recovery)\.go$`)
+			`internal/shell/(recovery/recovery|backup/fetch))\.go$`)
 )
 
 // clocks are the functions that read the machine's clock.

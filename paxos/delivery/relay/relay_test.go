@@ -368,8 +368,9 @@ func TestLearnerRestarts(t *testing.T) {
 	l.stop()
 	other := dial(t, r)
 	other.send("XADD", "log", "*", "v", "never")
-	if got := other.reply(); !strings.Contains(got, "NOTAPPLIED") || !strings.Contains(got, "ended") {
-		t.Errorf("while the learner is stopped, XADD gets %s", got)
+	refusal := other.reply()
+	if !strings.HasPrefix(refusal, "-NOTAPPLIED") || !strings.Contains(refusal, "ended") {
+		t.Errorf("while the learner is stopped, XADD gets %s", refusal)
 	}
 	l.start()
 	var got string

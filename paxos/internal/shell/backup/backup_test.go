@@ -45,7 +45,8 @@ func TestEachDamageIsRefused(t *testing.T) {
 	whole := example(t)
 	refuse := func(b []byte, want string) {
 		t.Helper()
-		if _, err := Verify(bytes.NewReader(b)); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := Verify(bytes.NewReader(b))
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q gets %v, want %q", b, err, want)
 		}
 	}

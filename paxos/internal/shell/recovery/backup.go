@@ -221,7 +221,8 @@ func (r *restoration) writeGroup(i int, view *cluster.File) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", r.path, err)
 	}
-	base := &survivor{saved: &file{disk: backupSection{section}, path: r.path, size: section.Size()},
+	saved := &file{disk: backupSection{section}, path: r.path, size: section.Size()}
+	base := &survivor{saved: saved,
 		learner: paxos.NewLearner(config.Learner(view, r.nodes[0], config.MTU(view)), 0)}
 	if err := base.restore(&state); err != nil {
 		return err
