@@ -61,6 +61,7 @@ func (p *placeFlags) load(c *cobra.Command, o *server.Options) error {
 		StateDir: o.StateDir, KeyFile: o.KeyFile, Core: node.CoreOfFile, Warn: o.Warn, Log: o.Log,
 		Join: p.join, Bootstrap: p.bootstrap, Insecure: o.Insecure})
 	o.File, o.Node, o.Join = s.File, s.Nodes[0], p.join
+	o.Bootstrap = p.bootstrap // for the warning if the node had its cluster already
 	return err
 }
 
