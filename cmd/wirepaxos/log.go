@@ -44,7 +44,7 @@ func newLogReader(name, short string, text func(*wal.Report) string) *cobra.Comm
 			"status is 1 if that\nis damaged, or if a log has damage that a start cannot ignore.",
 		Example: "  wirepaxos log " + name + " " + defaultState,
 		RunE: func(_ *cobra.Command, args []string) error {
-			if info, err := os.Stat(args[0]); args[0] == "-" || (err == nil && !info.IsDir()) {
+			if info, err := os.Stat(args[0]); err != nil || !info.IsDir() {
 				return inspectBackup(args[0], asJSON)
 			}
 			all, err := readLogs(args[0])

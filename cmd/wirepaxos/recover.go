@@ -96,9 +96,6 @@ func newClusterRecover() *cobra.Command {
 		"file to create for the new cluster; one that runs with --peers needs none")
 	c.Flags().StringVar(&backup, "backup", "", "file of admin backup to recover from")
 	c.Flags().StringVar(&peers, "peers", "", "with --backup: addresses of the new cluster's replicas")
-	for _, other := range []string{"keep", "before", "drill"} {
-		c.MarkFlagsMutuallyExclusive("backup", other)
-	}
 	return c
 }
 
@@ -108,6 +105,11 @@ func runRestore(dirs *node.StateDirs, backup, peers, from, out string) (err erro
 	switch {
 	case backup == "":
 		return errors.New("--peers needs --backup: state directories know their cluster's members")
+	case backup == "-":
+		return errors.New("--backup -: a backup is read twice, so save it in a file first")
+	case dirs.Keep != 0 || dirs.Before != 0 || dirs.Drill:
+		return errors.New("--backup takes no --keep, --before or --drill: to try a backup out, " +
+			"give --peers one address on the loopback")
 	case len(dirs.Names) == 0:
 		return errors.New("--state is missing: name an empty state directory for the first replica")
 	case peers != "" && from == "" && out == "":

@@ -93,7 +93,7 @@ func (s *submitter) await(ctx context.Context, cell int) (answer, error) {
 }
 
 // isStopped reports whether the learner has stopped cleanly, and has left the log for its return.
-func (l *Log) isStopped() bool { return l.memory.word32(atStopped).Load() != 0 }
+func (l *Log) isStopped() bool { return l.memory.word32(atStopped).Load() == uint32(l.Starts()) }
 
 // explain adds the reason for a missing answer, if known, to a context's error.
 func (l *Log) explain(err error) error {

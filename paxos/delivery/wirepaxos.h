@@ -148,6 +148,12 @@ static inline int wirepaxos_is_down(wirepaxos *log)
 	return fcntl(log->file, 36 /* F_OFD_GETLK */, &lock) == 0 && lock.l_type == F_UNLCK;
 }
 
+/* Returns whether the learner has stopped cleanly, and has not started since. */
+static inline int wirepaxos_is_stopped(wirepaxos *log)
+{
+	return wirepaxos_get32(log->memory + 428) == (uint32_t)wirepaxos_get64(log->memory + 384);
+}
+
 /* Ends a removed log whose learner is dead, and returns whether it did. */
 static inline int wirepaxos_end_orphan(wirepaxos *log)
 {
@@ -507,7 +513,7 @@ static inline int wirepaxos_submit(wirepaxos *log, const void *data, uint32_t le
 		wirepaxos_set32(log->tray + 4, 1);
 		if (wirepaxos_get32(state) == 3)
 			break;
-		if (wirepaxos_get32(log->memory + 392) != 0 || wirepaxos_get32(log->memory + 428) != 0)
+		if (wirepaxos_get32(log->memory + 392) != 0 || wirepaxos_is_stopped(log))
 			error = ESHUTDOWN;
 		else if (!wirepaxos_sleep(log, log->tray, beat, limit))
 			error = ETIMEDOUT;
@@ -520,7 +526,7 @@ static inline int wirepaxos_submit(wirepaxos *log, const void *data, uint32_t le
 	status = wirepaxos_get32(cell + 4);
 	*position = wirepaxos_get64(cell + 8);
 	wirepaxos_set32(state, 0);
-	if (status != WIREPAXOS_APPLIED && wirepaxos_get32(log->memory + 428) != 0)
+	if (status != WIREPAXOS_APPLIED && wirepaxos_is_stopped(log))
 		errno = ESHUTDOWN;
 	else if (status == WIREPAXOS_NOT_APPLIED)
 		errno = ENOTSUP;

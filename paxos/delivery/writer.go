@@ -154,7 +154,6 @@ func (w *Writer) begin(path string, want layout, f *cluster.File) error {
 // nameDurable begins a start in a cluster on disk, whose history is known from its file.
 func (w *Writer) nameDurable() {
 	w.setCatchingUp(true)
-	w.memory.word32(atStopped).Store(0)
 	w.runs.Base = HistoryOf(w.cluster, 0)
 	w.name(w.runs.Base)
 }
@@ -343,7 +342,7 @@ func (w *Writer) close(ends bool) error {
 	if ends {
 		w.file.end()
 	} else {
-		w.memory.word32(atStopped).Swap(1)
+		w.memory.word32(atStopped).Swap(uint32(w.memory.word64(atStarts).Load()))
 		w.submissions.abandon()
 	}
 	if err := errors.Join(unix.Munmap(w.memory), unix.Close(w.file.fd)); err != nil {

@@ -90,6 +90,7 @@ func TestBackupOfPlainReplicas(t *testing.T) {
 	stopFirst()
 
 	next := newPlainCluster(t, 1)
+	next.dirs[0] = t.TempDir() // without the identity in the file
 	path := filepath.Join(t.TempDir(), "backup")
 	next.check(os.WriteFile(path, backup.Bytes(), 0o600))
 	next.check(node.HostDirs(next.dirs).Restore(path, next.file, 7, io.Discard))

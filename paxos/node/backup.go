@@ -121,7 +121,7 @@ func (b *backupJob) awaitRead(now paxos.Time, r *learnerRole) (isCurrent bool, e
 		return false, errors.New("it cannot tell whether a value that some acceptor has was " +
 			"chosen: try again after the next write, or at another node")
 	}
-	return false, errors.New("no majority answers it, so it may lack answered writes")
+	return false, errors.New("no majority answers it: see `wirepaxos admin status`")
 }
 
 // whyNoBackup returns an error if the learner's state may be wrong.

@@ -25,9 +25,9 @@ import (
 // catchUp returns once the learners have all writes that were answered before its call. If it is
 // nil, they ask for a read index.
 func AnswerBackup(loops []*Process, catchUp func(context.Context) error) control.Answer {
-	var running atomic.Bool
+	running := make(chan struct{}, 1)
 	return control.NoWords(func() (any, error) {
-		s := &backupStream{catchUp: catchUp, running: &running}
+		s := &backupStream{catchUp: catchUp, running: running}
 		for _, p := range loops {
 			isSameGroup := func(q *Process) bool { return q.spec.File.Group == p.spec.File.Group }
 			if len(p.node.roles.learners) > 0 && !slices.ContainsFunc(s.loops, isSameGroup) {
@@ -37,24 +37,29 @@ func AnswerBackup(loops []*Process, catchUp func(context.Context) error) control
 		if len(s.loops) == 0 {
 			return nil, errors.New("this process has no learner: ask that of a replica")
 		}
-		if running.Swap(true) {
+		select {
+		case running <- struct{}{}:
+			return s, nil
+		case <-time.After(lastBackup):
 			return nil, errors.New("another backup of this node runs: wait for its end")
 		}
-		return s, nil
 	})
 }
+
+// lastBackup is how long a backup waits for the previous one, whose client may just have left.
+const lastBackup = 2 * time.Second
 
 // backupStream is a backup on its way to a client. It implements control.Stream.
 type backupStream struct {
 	loops   []*Process // one of each group
 	catchUp func(context.Context) error
-	running *atomic.Bool
+	running chan struct{}
 	jobs    atomic.Pointer[[]*backupJob]
 }
 
 // Send ends when the client has the file, or has gone.
 func (s *backupStream) Send(conn *net.UnixConn) {
-	defer s.running.Store(false)
+	defer func() { <-s.running }()
 	defer s.closeFiles()
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -94,7 +99,8 @@ func (s *backupStream) save(ctx context.Context) (*backup.Manifest, error) {
 		ctx, cancel := context.WithTimeout(ctx, backupWaitNs)
 		defer cancel()
 		if err := s.catchUp(ctx); err != nil {
-			return nil, fmt.Errorf("node %d may lack answered writes: %w", id, err)
+			return nil, fmt.Errorf("node %d cannot confirm with a majority that it is up to date: "+
+				"see `wirepaxos admin status`", id)
 		}
 	}
 	for _, p := range s.loops {

@@ -22,6 +22,8 @@ type Service interface {
 	Takes(n int) bool
 	// AnnounceSnapshot says that the next Checkpoint is for another learner.
 	AnnounceSnapshot()
+	// AnnounceBackup says that it is for a backup, which no earlier release reads.
+	AnnounceBackup()
 	// Client returns the client that submits the service's values, or nil.
 	Client() *ClientSpec
 
@@ -44,6 +46,12 @@ type snapshots struct{ Service }
 
 func (s snapshots) Checkpoint() func(io.Writer) error {
 	s.AnnounceSnapshot()
+	return s.Service.Checkpoint()
+}
+
+// Backup implements app.Archive.
+func (s snapshots) Backup() func(io.Writer) error {
+	s.AnnounceBackup()
 	return s.Service.Checkpoint()
 }
 

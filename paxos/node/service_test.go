@@ -19,6 +19,7 @@ type stubService struct {
 func (s stubService) Deliver(d *paxos.Delivery)   { s.deliver(d) }
 func (s stubService) Database() storage.DiskState { return s.database }
 func (stubService) AnnounceSnapshot()             {}
+func (stubService) AnnounceBackup()               {}
 func (stubService) Takes(int) bool                { return true }
 func (stubService) Client() *ClientSpec           { return nil }
 func (stubService) Exclude(error)                 {}

@@ -43,7 +43,9 @@ func TestSnapshotWithoutSpaceIsAFullDisk(t *testing.T) {
 		Spec:    Spec{File: n.file},
 		Scratch: scratch, Draw: x.random.Uint64,
 	}
-	x.roleOf(7).transfer = n.newTransfer(&c, 7, x.diaries[7], nil)
+	r := x.roleOf(7)
+	r.source = newBackupSource(&c, nil, nil)
+	r.transfer = n.newTransfer(&c, 7, x.diaries[7], r)
 	x.trims(5)
 	x.wantFullDisk(&failure, 5, 7)
 }

@@ -125,6 +125,11 @@ func TestBackupUnderLoadOutlivesAllNodes(t *testing.T) {
 		t.Errorf("a directory in use gets %v", err)
 	}
 	old.stop()
+	dir := t.TempDir()
+	err := node.HostDirs([]string{dir, dir}).Restore(backup, old.file(), 1, io.Discard)
+	if err == nil || !strings.Contains(err.Error(), "twice") {
+		t.Errorf("a directory that is named twice gets %v", err)
+	}
 
 	for _, machines := range []int{1, 3} {
 		next := newSite(t)

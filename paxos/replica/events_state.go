@@ -35,6 +35,9 @@ func (f *feeder) AnnounceSnapshot() {
 	}
 }
 
+// AnnounceBackup implements node.Service.
+func (f *feeder) AnnounceBackup() { f.purpose = forSnapshot }
+
 // freeze returns a function that writes the present part, which is empty without events.
 func (e *events) freeze(why purpose) (write func(io.Writer) error) {
 	count, ring := e.count, e.ring

@@ -29,9 +29,13 @@ The file has mode 0600, and replaces an earlier one only when it is complete.
 "wirepaxos log inspect FILE" verifies it, and "wirepaxos cluster recover
 --backup FILE" makes a new cluster of it.` + usage.More +
 			`The file is not encrypted, and has no key. If the process runs several groups, it
-has each at an instance of its own.`,
+has each at an instance of its own.
+
+With --out - a failure leaves a cut file behind the pipe: check the exit status
+with "set -o pipefail" before you replace a good one. A command that is killed
+by SIGKILL leaves .FILE.partial-*, which you may delete.`,
 		Example: `  wirepaxos admin backup --out /var/backups/ledger.backup
-  wirepaxos admin backup --out - | gzip > ledger.backup.gz`,
+  wirepaxos admin backup --out - | wirepaxos log inspect -`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	find := addFinder(c)
@@ -59,8 +63,8 @@ func checkBackupOutput(out string) error {
 	case out == "-" && isTerminal(os.Stdout):
 		return errors.New("--out -: standard output is a terminal: redirect it, or name a file")
 	case out != "-" && err == nil && !info.Mode().IsRegular():
-		return fmt.Errorf("--out %s: that is no regular file: name one, or - for standard output",
-			out)
+		return fmt.Errorf("--out %s: that is a directory, a link or a device: name a file, or - "+
+			"for standard output", out)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"time"
 
 	"wirepaxos/internal/printable"
@@ -25,6 +26,8 @@ type Progress struct {
 	Done    bool   `json:"done"`
 }
 
+var errSilent = errors.New("the node has ended, or hangs")
+
 // Fetch copies a backup of the process behind a control socket to w, and verifies it meanwhile.
 // tell gets a line about once a second.
 func Fetch(ctx context.Context, socket string, w io.Writer, tell func(string)) (*Manifest, error) {
@@ -35,7 +38,7 @@ func Fetch(ctx context.Context, socket string, w io.Writer, tell func(string)) (
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	var p Progress
-	for !p.Done {
+	for lines := 0; !p.Done; lines++ {
 		conn.SetDeadline(time.Now().Add(control.Bound))
 		line, err := r.ReadBytes('\n')
 		if err == nil {
@@ -43,19 +46,22 @@ func Fetch(ctx context.Context, socket string, w io.Writer, tell func(string)) (
 		}
 		switch {
 		case err != nil:
-			return nil, cmp.Or(ctx.Err(), fmt.Errorf("the node has ended or hangs: %w", err))
+			return nil, cmp.Or(context.Cause(ctx), errSilent)
 		case p.Error != "":
 			return nil, errors.New(printable.Line(p.Error))
-		case p.Written == 0:
-			tell("the node waits until it has all answered writes")
-		case !p.Done:
+		case p.Written == 0 && lines == 0:
+			tell("the node waits until it is up to date")
+		case p.Written > 0 && !p.Done:
 			tell(fmt.Sprintf("the node has saved %d MB of its state", p.Written/1e6))
 		}
 	}
 	counter := &counter{conn: conn, total: p.Written, tell: tell, toldAt: time.Now()}
 	m, err := Verify(io.TeeReader(r, io.MultiWriter(w, counter)))
+	if errors.Is(err, errCut) || errors.Is(err, os.ErrDeadlineExceeded) {
+		err = errSilent
+	}
 	if err != nil {
-		return nil, cmp.Or(ctx.Err(), err)
+		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	return m, nil
 }

@@ -3,6 +3,7 @@ package recovery
 import (
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 
 	"wirepaxos/paxos"
@@ -73,6 +74,10 @@ func (r *restoration) plan(given *cluster.File, id uint64) (err error) {
 		return err
 	}
 	for i, dir := range r.dirs.Names {
+		isSame := func(other string) bool { return filepath.Clean(other) == filepath.Clean(dir) }
+		if slices.ContainsFunc(r.dirs.Names[:i], isSame) {
+			return fmt.Errorf("--state %s is named twice: each replica needs its own", dir)
+		}
 		if err := r.claim(dir, r.nodes[i]); err != nil {
 			return err
 		}
@@ -97,9 +102,14 @@ func restoredFile(given *cluster.File, m *backup.Manifest, id uint64) (*cluster.
 	if !slices.Equal(f.AllGroups(), groups) {
 		f.SetGroups(groups...)
 	}
-	f.Cluster = id
 	f.Storage = cluster.StorageWAL
+	f.First, f.Firsts = 0, nil
 	f.Retired = nil
+	if err := f.Validate(); err != nil {
+		return nil, fmt.Errorf("the nodes do not fit the backup, which has the groups %v: %w",
+			groups, err)
+	}
+	f.Cluster = id
 	f.First, f.Firsts = firsts[0], firsts
 	if len(firsts) == 1 {
 		f.Firsts = nil
@@ -115,10 +125,7 @@ func (r *restoration) assignNodes() error {
 	}
 	r.nodes = make([]uint16, len(r.dirs.Names))
 	for i, dir := range r.dirs.Names {
-		at := slices.IndexFunc(left, func(n cluster.Node) bool {
-			has, _ := statefile.HasIdentity(statefile.HostDisk{}, dir, n.Identity) // it may be new
-			return n.Identity != 0 && has
-		})
+		at := slices.IndexFunc(left, func(n cluster.Node) bool { return hasIdentity(dir, &n) })
 		if at >= 0 {
 			r.nodes[i] = left[at].ID
 			left = slices.Delete(slices.Clone(left), at, at+1)
@@ -170,8 +177,7 @@ func (r *restoration) write() error {
 			return err
 		}
 		r.next = next
-	}
-	if err := r.next.Validate(); err != nil {
+	} else if err := r.giveIdentities(); err != nil {
 		return err
 	}
 	for i, view := range r.next.Split() {
@@ -188,6 +194,28 @@ func (r *restoration) write() error {
 		}
 	}
 	return nil
+}
+
+// giveIdentities lets the acceptors of the directories vote, in a cluster with a file.
+func (r *restoration) giveIdentities() error {
+	for i := range r.next.Nodes {
+		n := &r.next.Nodes[i]
+		at := slices.Index(r.nodes, n.ID)
+		if at < 0 || !n.Roles.Has(cluster.Acceptor) || hasIdentity(r.dirs.Names[at], n) {
+			continue
+		}
+		n.Identity = r.dirs.Draw()
+		err := statefile.KeepIdentity(statefile.HostDisk{}, r.dirs.Names[at], n.Identity)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func hasIdentity(dir string, n *cluster.Node) bool {
+	has, _ := statefile.HasIdentity(statefile.HostDisk{}, dir, n.Identity) // dir may be new
+	return n.Identity != 0 && has
 }
 
 // charter returns that of the new cluster. The nodes of the directories vote, and the others are
@@ -270,11 +298,15 @@ const restoredPeersText = `Start the nodes with this list as --peers.
 `
 
 const restoredSparesText = `Start the other listed nodes with empty directories. They fetch the state, and
-are spares until "admin members add ID" gives each a vote.
+are spares. Once "admin status" shows one as ok, "admin members add ID" gives it
+a vote.
 `
 
-const restoredFileText = `Copy the new file to all machines, and start the nodes. An acceptor votes only if
-its directory has the identity that the file names: see "wirepaxos acceptor init".
+const restoredIdentitiesText = `On the machine of each other acceptor, run "wirepaxos acceptor init", and write
+the identity into the new file. Without that it does not vote.
+`
+
+const restoredFileText = `Copy the new file to all machines, and start the nodes.
 `
 
 func (r *restoration) report() {
@@ -286,12 +318,16 @@ func (r *restoration) report() {
 	if slices.Contains(r.manifest.Settings, `storage="memory"`) {
 		fmt.Fprintln(r.output, `the old cluster ran in memory, and the new one has storage "wal"`)
 	}
-	text := restoredText + restoredFileText
-	if r.hasPeers {
-		text = restoredText + restoredPeersText
+	hasOthers := slices.ContainsFunc(r.next.Acceptors(),
+		func(n cluster.Node) bool { return !slices.Contains(r.nodes, n.ID) })
+	text := restoredFileText
+	switch {
+	case r.hasPeers && hasOthers:
+		text = restoredPeersText + restoredSparesText
+	case r.hasPeers:
+		text = restoredPeersText
+	case hasOthers:
+		text = restoredIdentitiesText + restoredFileText
 	}
-	if r.hasPeers && len(r.nodes) < len(r.next.Acceptors()) {
-		text += restoredSparesText
-	}
-	fmt.Fprint(r.output, text)
+	fmt.Fprint(r.output, restoredText, text)
 }
