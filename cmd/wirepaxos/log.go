@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 
@@ -78,7 +79,8 @@ func inspectBackup(path string, asJSON bool) (err error) {
 	if path != "-" {
 		file, err = os.Open(path)
 		if err != nil {
-			return err
+			return fmt.Errorf("%s cannot be read: %w: name a state directory, or a backup", path,
+				errors.Unwrap(err))
 		}
 		defer file.Close()
 	}
