@@ -28,11 +28,15 @@ func example(t testing.TB) []byte {
 	return append(m.Head(), states.Bytes()...)
 }
 
+// The file is an example that format 1 has written. It must always open.
 func TestBackupHasEachGroup(t *testing.T) {
-	file := bytes.NewReader(example(t))
-	m, err := Verify(file)
-	if err != nil || m.Cluster != 1<<64-1 {
-		t.Fatal(m, err)
+	file, m, err := Open("testdata/format-1.backup")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	if m.Cluster != 1<<64-1 {
+		t.Errorf("the cluster is %#x", m.Cluster)
 	}
 	var state strings.Builder
 	v, err := wal.VerifyCheckpoint(m.Checkpoint(file, 1), &state)
@@ -43,6 +47,9 @@ func TestBackupHasEachGroup(t *testing.T) {
 
 func TestEachDamageIsRefused(t *testing.T) {
 	whole := example(t)
+	if _, err := Verify(bytes.NewReader(whole)); err != nil {
+		t.Fatal(err)
+	}
 	refuse := func(b []byte, want string) {
 		t.Helper()
 		_, err := Verify(bytes.NewReader(b))

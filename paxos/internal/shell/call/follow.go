@@ -25,8 +25,6 @@ const (
 	maxRefreshNs = probeNs / 4
 	// maxFollowTimeouts is how many requests a replica may leave unanswered.
 	maxFollowTimeouts = 3
-	// turnNs is how much each further follower of a Caller may delay a reply.
-	turnNs = 200_000
 	// PlaceNs is how long a follower of new events waits for its position.
 	PlaceNs = 5 * probeNs
 	// refusalGraceNs is how long a follower that was refused waits for replicas that do not answer.
@@ -179,7 +177,7 @@ func (f *Follower) deadline() paxos.Time {
 }
 
 func (f *Follower) timeout() paxos.Time {
-	turns := paxos.Time(len(f.c.followers)-1) * turnNs
+	turns := f.c.crowd.delay(f.c.now, len(f.c.followers))
 	return f.c.cfg.Retry + 2*min(f.c.peers[f.peer].rtt, probeNs/2) + turns
 }
 
@@ -198,7 +196,7 @@ func (f *Follower) step() {
 		}
 	}
 	isTimeout := now >= f.dueAt && f.timeouts > 0
-	if isTimeout {
+	if isTimeout && f.c.crowd.noteTimeout(now, len(f.c.followers), f.c.cfg.Retry) {
 		f.c.probeAt = 0 // the replica may have restarted
 	}
 	switch {

@@ -411,6 +411,25 @@ func TestManyFollowersRepeatNoRequest(t *testing.T) {
 	}
 }
 
+// Followers that time out together back off together, and share their probes.
+func TestCrowdOfFollowersBacksOff(t *testing.T) {
+	var c crowd
+	const followers = 100
+	probes := 0
+	for now := paxos.Time(probeNs); now < 2*probeNs; now += stepNs {
+		if c.noteTimeout(now, followers, 10e6) {
+			probes++
+		}
+	}
+	first := (followers - 1) * paxos.Time(turnNs)
+	if delay := c.delay(2*probeNs, followers); probes > 10 || delay < 16*first {
+		t.Errorf("a second of timeouts has %d probes, and a delay of %d ns", probes, delay)
+	}
+	if c.delay(2*probeNs, 1) != 0 || c.delay(10*probeNs, followers) != first {
+		t.Error("a lone follower backs off, or a crowd does for good")
+	}
+}
+
 func TestCallerIsStrandedByAnotherCluster(t *testing.T) {
 	for replaced, want := range map[int]paxos.Time{3: 3 * probeNs, 1: strandedNs + 3*probeNs} {
 		r := newRig(t, 1)

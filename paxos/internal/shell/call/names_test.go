@@ -91,3 +91,17 @@ func TestNamesAreBoundedAndKept(t *testing.T) {
 		t.Errorf("after another was forgotten a name gets %+v", n)
 	}
 }
+
+// Checkpoints of library level 10 have these bytes.
+func TestStoredNames(t *testing.T) {
+	const stored = "streams:\xfb\xff\xff\xff\x01\x00\x00\x00" +
+		"\x02\x00\x00\x00\x00\x00\x00\x00\x46\x00\x00\x00\x00\x00\x00\x00\x01\x04gate"
+	var s names
+	if _, err := s.restore(strings.NewReader(stored)); err != nil {
+		t.Fatal(err)
+	}
+	want := name{text: "gate", owner: 2, tag: 70, hasTag: true}
+	if got := s.byOwner[2]; got == nil || *got != want || string(s.append(nil)) != stored {
+		t.Errorf("the name is %+v, and is saved as %q", got, s.append(nil))
+	}
+}
