@@ -5,7 +5,7 @@ import "wirepaxos/paxos"
 const (
 	// turnNs is how much each further follower of a Caller may delay a reply.
 	turnNs = 200_000
-	// Timeouts double that, up to maxCrowdNs for all together, until calmNs have passed without one.
+	// Timeouts double that, up to maxCrowdNs for all, until calmNs have passed without one.
 	maxCrowdNs, calmNs = probeNs / 2, 5 * probeNs
 	maxCrowdBackoff    = 8
 )
