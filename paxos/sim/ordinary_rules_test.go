@@ -1,6 +1,9 @@
 package sim
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 // Histories that test one rule each. The generator draws them too seldom.
 
@@ -20,17 +23,23 @@ func runHistory(t *testing.T, steps []step) {
 // The highest ballot matters only if two acceptors report different values for an instance (L2).
 // Here node 1 has voted alone for its own values, and the others have chosen different ones. Those
 // two then restart or stay down, so nobody knows what is chosen.
+// Whether the case arises depends on the moment of that, so the test tries several.
 func TestLeaderChoosesBetweenTwoValues(t *testing.T) {
-	runHistory(t, []step{
-		{verb: handOver, member: 1},
-		{afterMs: 1000, verb: isolate, at: 0},
-		{verb: burstLoad, at: 0},
-		{verb: burstLoad, at: 1},
-		{afterMs: 2000, verb: killProcess, at: 1},
-		{verb: killProcess, at: 2},
-		{verb: repairLinks, at: 0},
-		{verb: startProcess, at: 2},
-		{verb: keepQuiet}})
+	for i, kill := range []step{{afterMs: 500}, {afterMs: 1000}, {afterMs: 1500}} {
+		kill.verb, kill.at = killProcess, 1
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			runHistory(t, []step{
+				{verb: handOver, member: 1},
+				{afterMs: 1000, verb: isolate, at: 0},
+				{verb: burstLoad, at: 0},
+				{verb: burstLoad, at: 1},
+				kill,
+				{verb: killProcess, at: 2},
+				{verb: repairLinks, at: 0},
+				{verb: startProcess, at: 2},
+				{verb: keepQuiet}})
+		})
+	}
 }
 
 // A machine was replaced while it was cut off, so it still takes itself for a voter. It yields only
