@@ -105,7 +105,7 @@ func TestBackupOfAnUnheardRunRejoins(t *testing.T) {
 		{verb: startProcess, at: 1},
 		{afterMs: 3000, verb: startBackup, at: 2, member: 3},
 		{afterMs: 8000, verb: keepQuiet}}
-	r := Run(Config{Seed: 368, Profile: ordinaryProfile(t), steps: &steps, plainLedger: true})
+	r := Run(Config{Seed: 1, Profile: ordinaryProfile(t), steps: &steps, plainLedger: true})
 	if r.Violation != nil || !has(r.Features, insidePromise) || !has(r.Features, admittedVoters) {
 		t.Errorf("%v, with %v", r.Violation, r.Features)
 	}

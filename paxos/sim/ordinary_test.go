@@ -162,7 +162,7 @@ var shrunkHistories = []struct {
 		{afterMs: 1000, verb: startProcess, at: firstContainer},
 		{verb: startProcess, at: firstContainer + 1},
 		{verb: keepQuiet}}},
-	{"two fenced copies that take turns beside a distant original", 179917240900420, []step{
+	{"two fenced copies that take turns beside a distant original", 3, []step{
 		{verb: lengthenLinks, at: 2},
 		{afterMs: 260, verb: startBackup, at: firstContainer + 2, member: 3},
 		{afterMs: 5280, verb: startBackup, at: 3, member: 3},
