@@ -135,18 +135,23 @@ func TestRunbookMoves(t *testing.T) {
 	redistest.Start(t, "--dir", folder, "--appendonly", "yes").Has(source.Describe())
 }
 
-// A store is backed up, and a machine that never was a member gets its keys.
-func TestLongOperationsBacksUp(t *testing.T) {
-	tier.Long(t)
-	folder, tool := t.TempDir(), systemtest.Program(t, "cmd/wirepaxos")
-	s := newSoak(t, drawSeed(), 3, "")
+// foundStore returns a store of three, and a function that repeats a command until it has a reply.
+func foundStore(t *testing.T) (s *soak, do func(m *machine, command, want string)) {
+	s = newSoak(t, drawSeed(), 3, "")
 	s.found(setup{})
-	do := func(m *machine, command, want string) {
+	return s, func(m *machine, command, want string) {
 		s.through(m, "answers "+command, func(c *session) bool {
 			reply, _ := c.do(command)
 			return strings.Contains(reply, want)
 		})
 	}
+}
+
+// A store is backed up, and a machine that never was a member gets its keys.
+func TestLongOperationsBacksUp(t *testing.T) {
+	tier.Long(t)
+	folder, tool := t.TempDir(), systemtest.Program(t, "cmd/wirepaxos")
+	s, do := foundStore(t)
 	do(s.voters[0], "SET k before", "OK")
 
 	spare := s.machines[3]
@@ -174,14 +179,7 @@ func TestLongOperationsBacksUp(t *testing.T) {
 func TestLongRunbookTriesBackup(t *testing.T) {
 	tier.Long(t)
 	folder, tool := t.TempDir(), systemtest.Program(t, "cmd/wirepaxos")
-	s := newSoak(t, drawSeed(), 3, "")
-	s.found(setup{})
-	do := func(m *machine, command, want string) {
-		s.through(m, "answers "+command, func(c *session) bool {
-			reply, _ := c.do(command)
-			return strings.Contains(reply, want)
-		})
-	}
+	s, do := foundStore(t)
 	do(s.voters[1], "SET k before", "OK")
 	s.backUp(s.voters[1], folder+"/backup")
 	do(s.voters[1], "SET k after", "OK")

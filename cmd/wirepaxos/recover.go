@@ -95,7 +95,8 @@ func newClusterRecover() *cobra.Command {
 	c.Flags().StringVar(&out, "out", "",
 		"file to create for the new cluster; one that runs with --peers needs none")
 	c.Flags().StringVar(&backup, "backup", "", "file of admin backup to recover from")
-	c.Flags().StringVar(&peers, "peers", "", "with --backup: addresses of the new cluster's replicas")
+	c.Flags().StringVar(&peers, "peers", "",
+		"with --backup: addresses of the new cluster's replicas")
 	return c
 }
 

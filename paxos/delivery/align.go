@@ -85,6 +85,10 @@ func (w *Writer) rewind(position uint64) {
 		return
 	}
 	w.end = w.entry(position).offset
+	w.lowerNext(position)
+}
+
+func (w *Writer) lowerNext(position uint64) {
 	w.next = position
 	w.memory.word64(atNext).Swap(position)
 	w.publishRuns(&w.runs) // a reader that is copying a later value sees the revision
@@ -96,8 +100,6 @@ func (w *Writer) moveEmpty(position uint64) {
 		w.jump(position)
 		return
 	}
-	w.next = position
-	w.memory.word64(atNext).Swap(position)
-	w.publishRuns(&w.runs)
+	w.lowerNext(position)
 	w.drop(position)
 }

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/internal/core/runs"
 )
@@ -24,8 +25,7 @@ const (
 )
 
 var (
-	le         = binary.LittleEndian
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+	le = binary.LittleEndian
 
 	errStored = errors.New("the stored values are damaged")
 )
@@ -34,7 +34,7 @@ var (
 func writeBlock(w io.Writer, position uint64, b []byte) error {
 	le.PutUint64(b, position)
 	le.PutUint32(b[8:], uint32(len(b)-blockHeader))
-	_, err := w.Write(le.AppendUint32(b, crc32.Checksum(b, castagnoli)))
+	_, err := w.Write(le.AppendUint32(b, crc32c.Update(0, b)))
 	return err
 }
 
@@ -50,7 +50,7 @@ func readBlock(r io.Reader, b []byte) (position uint64, body []byte, err error) 
 	if _, err := io.ReadFull(r, b[blockHeader:end+crc32.Size]); err != nil {
 		return 0, nil, err
 	}
-	if le.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli) {
+	if le.Uint32(b[end:]) != crc32c.Update(0, b[:end]) {
 		return 0, nil, errStored
 	}
 	return le.Uint64(b), b[blockHeader:end], nil

@@ -64,8 +64,8 @@ var (
 	errKeepsNone = fmt.Errorf("replica: no replica that answers keeps events: set "+
 		"Config.Events%.0w", errors.ErrUnsupported)
 	errOtherHistory = fmt.Errorf("replica: %w: %w", ErrGap, delivery.ErrOtherHistory)
-	errUnplaced     = fmt.Errorf("replica: %w: the cluster has not said within %v where the new ones "+
-		"begin: follow again", ErrGap, time.Duration(call.PlaceNs))
+	errUnplaced     = fmt.Errorf("replica: %w: the cluster has not said within %v where the "+
+		"new ones begin: follow again", ErrGap, time.Duration(call.PlaceNs))
 	errUnfollowed = fmt.Errorf("replica: the subscription is closed%.0w", ErrClosed)
 )
 

@@ -11,12 +11,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"os"
 	"strings"
 	"time"
 
+	"wirepaxos/internal/crc32c"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/wal"
 )
@@ -28,8 +28,6 @@ const (
 	maxLine  = 1 << 16
 	timeForm = "2006-01-02 15:04:05 MST"
 )
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Manifest describes a backup.
 type Manifest struct {
@@ -69,7 +67,7 @@ type summer struct {
 
 func (s *summer) Write(b []byte) (int, error) {
 	s.bytes += int64(len(b))
-	s.crc = crc32.Update(s.crc, castagnoli, b)
+	s.crc = crc32c.Update(s.crc, b)
 	return len(b), nil
 }
 
@@ -77,7 +75,7 @@ func (s *summer) Write(b []byte) (int, error) {
 func (m *Manifest) Head() []byte {
 	text, _ := json.Marshal(m) // all its types can be encoded
 	b := append(append([]byte(magic), text...), '\n')
-	return fmt.Appendf(b, sumLine, crc32.Checksum(b, castagnoli))
+	return fmt.Appendf(b, sumLine, crc32c.Update(0, b))
 }
 
 // Bytes returns the length of all checkpoints.
@@ -149,7 +147,7 @@ func readHead(r *bufio.Reader) (*Manifest, error) {
 		}
 	}
 	m := &Manifest{headBytes: int64(len(lines[0]) + len(lines[1]) + len(lines[2]))}
-	sum := crc32.Checksum([]byte(lines[0]+lines[1]), castagnoli)
+	sum := crc32c.Update(0, []byte(lines[0]+lines[1]))
 	if lines[2] != fmt.Sprintf(sumLine, sum) || json.Unmarshal([]byte(lines[1]), m) != nil ||
 		len(m.Groups) == 0 {
 		return nil, fmt.Errorf("%w: its description has a wrong checksum", errDamaged)

@@ -297,12 +297,14 @@ database needs an empty one.
 const restoredPeersText = `Start the nodes with this list as --peers.
 `
 
-const restoredSparesText = `Start the other listed nodes with empty directories. They fetch the state, and
+const restoredSparesText = "" +
+	`Start the other listed nodes with empty directories. They fetch the state, and
 are spares. Once "admin status" shows one as ok, "admin members add ID" gives it
 a vote.
 `
 
-const restoredIdentitiesText = `On the machine of each other acceptor, run "wirepaxos acceptor init", and write
+const restoredIdentitiesText = "" +
+	`On the machine of each other acceptor, run "wirepaxos acceptor init", and write
 the identity into the new file. Without that it does not vote.
 `
 
