@@ -67,7 +67,7 @@ func TestNothingUnreadIsGreen(t *testing.T) {
 		{"logs", func(_ *machine, n *Need) { n.LogDir = "/dev/null/state" }},
 		{"logs", func(m *machine, n *Need) {
 			n.LogDir = "/state"
-			delete(m.files, mountInfo)
+			delete(m.files, "/proc/self/mountinfo")
 		}},
 		{"NICs", func(m *machine, n *Need) {
 			*n = Need{Bare: true}

@@ -47,11 +47,15 @@ func freeBytes(disk *unix.Statfs_t) (int64, error) {
 	return int64(disk.Bavail) * int64(disk.Frsize), nil
 }
 
-// Volatile reports whether a directory is in memory (tmpfs, ramfs).
+// Volatile reports whether a directory is in memory: on tmpfs or ramfs, or on an overlay that
+// writes to one of them.
 func Volatile(dir string) bool {
 	var st unix.Statfs_t
 	if err := eintr.Statfs(dir, &st); err != nil {
 		return false
+	}
+	if st.Type == unix.OVERLAYFS_SUPER_MAGIC { // it hides the type of its layers
+		return ReadMounts().RiskOf(dir).InMemory
 	}
 	return st.Type == unix.TMPFS_MAGIC || st.Type == unix.RAMFS_MAGIC
 }
