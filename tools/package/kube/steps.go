@@ -342,7 +342,7 @@ func awaitWaiting() error {
 // applyRendered founds a store without Helm's hooks, and lets it grow from one replica to three.
 func (t *trial) applyRendered() error {
 	say("helm uninstall, and helm template | kubectl apply: one replica, then three")
-	err := run("helm uninstall kv", "kubectl delete pvc --all")
+	err := run("helm uninstall kv", "kubectl delete pvc,configmap -l app.kubernetes.io/instance=kv")
 	if err == nil && run("kubectl get configmap kv-paxoskv-founded") == nil {
 		err = errors.New("the next installation may not bootstrap a store")
 	}

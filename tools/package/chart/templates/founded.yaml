@@ -3,6 +3,8 @@ Only the hooks of an installation permit the bootstrap. A container reads both C
 start, and "founded" wins, so no pod is restarted to end the permission. A tool that skips hooks
 creates neither, and one that ignores their annotations creates both: the pods then wait for
 `admin bootstrap`. An upgrade makes up for an installation that timed out.
+
+No object may be rendered twice, not even for two hooks: Flux passes all of them through kustomize.
 */ -}}
 apiVersion: v1
 kind: ConfigMap
@@ -53,20 +55,3 @@ metadata:
 data:
   PAXOSKV_BOOTSTRAP: "false"
   founded: "true" # for pods of 0.10.0, during an upgrade and after a rollback
-{{- if not .Values.existingSecret }}
-{{- range list "bootstrap" "founded" }}
----
-# Helm does not uninstall hooks. This one replaces the ConfigMap and is then deleted, so that the
-# next installation begins afresh. Only Helm itself takes an object twice, and other tools need
-# existingSecret.
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: {{ include "paxoskv.name" $ }}-{{ . }}
-  namespace: {{ quote $.Release.Namespace }}
-  labels: {{- include "paxoskv.labels" $ | nindent 4 }}
-  annotations:
-    helm.sh/hook: post-delete
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-{{- end }}
-{{- end }}
