@@ -33,6 +33,8 @@ type Service interface {
 	// SetCutOff says whether the node is cut off from the leader. The service can then send its
 	// clients to other members.
 	SetCutOff(bool)
+	// HearClock gets the Unix time in another voter's health report.
+	HearClock(now paxos.Time, from paxos.NodeID, showed paxos.Time)
 	// Stalled reports whether the state machine hangs, or is far behind its learner.
 	Stalled() bool
 	// Verified returns nil if the state has no digest.

@@ -16,20 +16,22 @@ type stubService struct {
 	database storage.DiskState
 }
 
-func (s stubService) Deliver(d *paxos.Delivery)   { s.deliver(d) }
-func (s stubService) Database() storage.DiskState { return s.database }
-func (stubService) AnnounceSnapshot()             {}
-func (stubService) AnnounceBackup()               {}
-func (stubService) Takes(int) bool                { return true }
-func (stubService) Client() *ClientSpec           { return nil }
-func (stubService) Exclude(error)                 {}
-func (stubService) SetCutOff(bool)                {}
-func (stubService) Stalled() bool                 { return false }
-func (stubService) Verified() verify.Machine      { return nil }
-func (stubService) Callee() call.Callee           { return nil }
-func (stubService) ApplyTime() paxos.Time         { return 0 }
-func (stubService) KeepsEvents() bool             { return false }
-func (stubService) Canceled() error               { return nil }
+func (s stubService) Deliver(d *paxos.Delivery)                    { s.deliver(d) }
+func (s stubService) Database() storage.DiskState                  { return s.database }
+func (stubService) AnnounceSnapshot()                              {}
+func (stubService) AnnounceBackup()                                {}
+func (stubService) Takes(int) bool                                 { return true }
+func (stubService) Client() *ClientSpec                            { return nil }
+func (stubService) Exclude(error)                                  {}
+func (stubService) HearClock(paxos.Time, paxos.NodeID, paxos.Time) {}
+
+func (stubService) SetCutOff(bool)           {}
+func (stubService) Stalled() bool            { return false }
+func (stubService) Verified() verify.Machine { return nil }
+func (stubService) Callee() call.Callee      { return nil }
+func (stubService) ApplyTime() paxos.Time    { return 0 }
+func (stubService) KeepsEvents() bool        { return false }
+func (stubService) Canceled() error          { return nil }
 
 func (stubService) Read(paxos.Time, *paxos.Learner, *paxos.Outbox) paxos.Time {
 	return math.MaxInt64

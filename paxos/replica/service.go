@@ -36,6 +36,10 @@ func (s *service) Verified() verify.Machine  { return s.verified }
 func (s *service) Exclude(why error)         { s.queue.refuse(byExclusion, why, true) }
 func (s *service) SetCutOff(is bool)         { s.queue.cutOff.Store(is) }
 
+func (s *service) HearClock(now paxos.Time, from paxos.NodeID, showed paxos.Time) {
+	s.queue.voterClocks.hear(now, from, showed)
+}
+
 func (s *service) Stalled() bool {
 	return s.watchdog != nil && (s.watchdog.current() != nil || s.watchdog.lags.Load())
 }

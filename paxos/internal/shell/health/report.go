@@ -37,10 +37,11 @@ type Report struct {
 
 	Narrow wire.NodeID // it leads, and values wait for its link to this node; 0: they do not
 	Runs   group.Runs  // the earlier runs of its acceptor's log (D3)
+	Wall   wire.Time   // the Unix time by its machine's clock; 0: unknown
 }
 
 // ReportSize is the length of an encoded Report. A later release may append to it.
-const ReportSize = offRuns + 4*len(group.Runs{})
+const ReportSize = offWall + 8
 
 const (
 	offBehind, offHears, offVoters, offEpoch  = 8, 16, 24, 32
@@ -48,6 +49,7 @@ const (
 	offVersion                                = 40
 	offRefuses, offNarrow                     = 88, 89 // earlier releases end before one of these
 	offRuns                                   = 90
+	offWall                                   = offRuns + 4*len(group.Runs{})
 )
 
 var le = binary.LittleEndian
@@ -70,6 +72,7 @@ func (r *Report) Encode(b *[ReportSize]byte) {
 		b[offRefuses] = 1
 	}
 	b[offNarrow] = uint8(r.Narrow)
+	le.PutUint64(b[offWall:], uint64(r.Wall))
 	copy(b[offVersion:], r.Version[:])
 	for i, run := range r.Runs {
 		le.PutUint32(b[offRuns+4*i:], run)
@@ -93,6 +96,7 @@ func Decode(b []byte) (r Report, ok bool) {
 		r.Narrow = wire.NodeID(b[offNarrow])
 	}
 	if len(b) >= ReportSize {
+		r.Wall = wire.Time(le.Uint64(b[offWall:]))
 		for i := range r.Runs {
 			r.Runs[i] = le.Uint32(b[offRuns+4*i:])
 		}
