@@ -5,8 +5,17 @@ import (
 	"math"
 	"strings"
 
+	"wirepaxos/cmd/paxoskv/internal/server"
 	"wirepaxos/cmd/paxoskv/internal/store"
 )
+
+// parseMaxMemory reads the value of --max-memory.
+func parseMaxMemory(text string) (uint64, error) {
+	if strings.EqualFold(text, "auto") {
+		return server.AutoMemory, nil
+	}
+	return parseBytes(text)
+}
 
 // parseBytes reads a size as Redis does: 100mb is 100 << 20 bytes. It also knows tb.
 func parseBytes(text string) (uint64, error) {

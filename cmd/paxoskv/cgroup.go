@@ -28,31 +28,36 @@ const (
 // smallestCgroup holds a replica whose rings are full, beside a third of it in data.
 const smallestCgroup = 256 << 20
 
-// runInCgroup is server.Run for a process that has its cgroup's memory to itself.
+// runInCgroup is server.Run for a process that shares its cgroup only with other replicas.
 func runInCgroup(ctx context.Context, o server.Options) error {
-	respectCgroup(ctx, o.MaxMemory, o.Warn)
+	o.Spare = respectCgroup(ctx, o.MaxMemory, uint64(max(o.Sharers, 1)), o.Warn)
 	return server.Run(ctx, o)
 }
 
 // respectCgroup sets Go's soft memory limit to what the cgroup has left until ctx ends, unless
 // GOMEMLIMIT is set. All replicas hold the same data, so the kernel would kill them together.
-// Without a cgroup's limit, the machine's memory takes its place.
-func respectCgroup(ctx context.Context, maxMemory uint64, warn func(string, ...any)) {
+// Without a cgroup's limit, the machine's memory takes its place. The result is for
+// server.Config.Spare.
+func respectCgroup(ctx context.Context, maxMemory, sharers uint64,
+	warn func(string, ...any)) <-chan int64 {
 	limit, err := cgroupLimit()
 	if err == nil {
 		warnOfLimit(limit, maxMemory, warn)
 	} else {
 		limit = uint64(server.ProcessMemory())
 	}
+	limit /= sharers
 	if os.Getenv("GOMEMLIMIT") != "" {
-		return
+		return nil
 	}
 	debug.SetMemoryLimit(readFootprint().softLimit(limit))
-	go followCgroup(ctx, limit)
+	spare := make(chan int64, 1)
+	go followCgroup(ctx, limit, sharers, spare)
+	return spare
 }
 
 func warnOfLimit(limit, maxMemory uint64, warn func(string, ...any)) {
-	if maxMemory > limit/2 {
+	if maxMemory > limit/2 && maxMemory != server.AutoMemory {
 		warn("--max-memory is %d MB, and the memory limit of this process's cgroup is %d MB: "+
 			"a full store may be killed. Set it to a third of the limit, or raise the limit",
 			maxMemory>>20, limit>>20)
@@ -65,7 +70,8 @@ func warnOfLimit(limit, maxMemory uint64, warn func(string, ...any)) {
 }
 
 // followCgroup adjusts the soft limit to the cgroup's limit and to the footprint, until ctx ends.
-func followCgroup(ctx context.Context, limit uint64) {
+func followCgroup(ctx context.Context, limit, sharers uint64, spare chan<- int64) {
+	var collections uint64
 	resizes := time.Tick(cgroupInterval)
 	for pause := minSampleInterval; ; {
 		select {
@@ -73,11 +79,15 @@ func followCgroup(ctx context.Context, limit uint64) {
 			return
 		case <-resizes:
 			if resized, err := cgroupLimit(); err == nil {
-				limit = resized
+				limit = resized / sharers
 			}
 		case <-time.After(pause):
 		}
 		f := readFootprint()
+		if f.collections != collections && len(spare) == 0 { // only a collection measures the heap
+			collections = f.collections
+			spare <- f.spare(limit)
+		}
 		soft := f.softLimit(limit)
 		change := soft - debug.SetMemoryLimit(-1)
 		if max(change, -change) > int64(limit/128) { // each change stops the world

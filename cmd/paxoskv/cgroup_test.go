@@ -44,7 +44,7 @@ func TestCgroupLimit(t *testing.T) {
 			return test.limit, nil
 		}
 		warning := ""
-		respectCgroup(ended, test.maxMemory, func(format string, args ...any) {
+		respectCgroup(ended, test.maxMemory, 1, func(format string, args ...any) {
 			warning = fmt.Sprintf(format, args...)
 		})
 		got := debug.SetMemoryLimit(-1) // also depends on this process: see TestSoftLimit
@@ -64,10 +64,11 @@ func TestSoftLimit(t *testing.T) {
 		{"all is in the heap", 400, 200, 200, 100, 340},
 		{"full rings outside the heap", 400, 270, 200, 100, 270},
 		{"untouched tables in the heap", 400, 270, 310, 210, 380},
-		{"a small cgroup is full", 400, 390, 320, 310, 335},
-		{"a large cgroup is full", 4000, 3900, 3900, 3800, 3864},
+		{"a small cgroup is nearly full", 400, 340, 270, 260, 285},
+		{"a large cgroup is nearly full", 4000, 3600, 3600, 3500, 3564},
+		{"more garbage would get it killed", 400, 370, 300, 290, 300},
 	} {
-		f := footprint{c.resident * mb, c.managed * mb, c.needed * mb}
+		f := footprint{c.resident * mb, c.managed * mb, c.needed * mb, 0}
 		if got := f.softLimit(uint64(c.limit * mb)); got != c.want*mb {
 			t.Errorf("%s: the soft limit is %d MB, want %d", c.name, got/mb, c.want)
 		}

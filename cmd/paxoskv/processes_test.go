@@ -18,8 +18,9 @@ type processes struct {
 	port     int
 	state    string
 	replicas [3]*systemtest.Process
-	programs [3]string   // that they run; "": this one
-	flags    [3][]string // extra flags
+	programs [3]string     // that they run; "": this one
+	flags    [3][]string   // extra flags
+	homes    [3]*container // nil: the cgroup of the test
 }
 
 func startProcesses(t *testing.T) *processes {
@@ -46,6 +47,9 @@ func (p *processes) start(i int) {
 	c.Args = append(c.Args, p.flags[i]...)
 	if p.programs[i] != "" {
 		c.Path = p.programs[i]
+	}
+	if p.homes[i] != nil {
+		p.homes[i].enclose(c)
 	}
 	p.replicas[i] = systemtest.Start(p.t, c)
 }

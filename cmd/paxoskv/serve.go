@@ -39,7 +39,7 @@ func newServe() *cobra.Command {
   paxoskv serve --peers MAC1,MAC2,MAC3 --key cluster.key --core 2   # AF_XDP`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
-			o.MaxMemory, err = parseBytes(memory)
+			o.MaxMemory, err = parseMaxMemory(memory)
 			if err != nil {
 				return fmt.Errorf("--max-memory: %w", err)
 			}
@@ -79,8 +79,11 @@ func newServe() *cobra.Command {
 	f.StringVar(&o.Cert, "tls-cert", "",
 		"PEM file with the certificate to serve clients over TLS, read again on SIGHUP")
 	f.StringVar(&o.Key, "tls-key", "", "PEM file with its key")
-	f.StringVar(&memory, "max-memory", "0",
-		"refuse writes that add data above this size, such as 4gb; 0: none")
+	f.StringVar(&memory, "max-memory", "auto",
+		"refuse writes that add data above this size, such as 4gb; auto: a third of the smallest "+
+			"replica's cgroup or machine; 0: none")
+	f.IntVar(&o.Sharers, "replicas-here", 1,
+		"number of replicas that share the memory of this cgroup or machine")
 	f.DurationVar(&o.VerifyEvery, "verify-every", time.Hour,
 		"time between two comparisons of the replicas' data, see \"paxoskv admin verify\"; 0: none")
 	f.StringVar(&o.Primary, "master-name", "mymaster", "name by which clients ask a Sentinel for the store")
@@ -90,10 +93,10 @@ func newServe() *cobra.Command {
 // limitFlags have the names and the syntax of Redis's settings. Each has a default and a usage.
 var limitFlags = [][3]string{
 	{"maxclients", "10000", "maximum `number` of clients; " +
-		"lower if the limit on open files requires it"},
+		"lower if the limit on open files requires it, and by default in less than 1.4 GB of memory"},
 	{"idle-timeout", "0", "`seconds` after which an idle client is closed, unless it is " +
 		"subscribed or blocked; 0: never"},
-	{"maxmemory-clients", "auto", "`size` of all clients' buffers beyond which the largest " +
+	{"maxmemory-clients", "auto", "`size` of the clients' memory beyond which the largest " +
 		"client is closed, such as 1gb, or 10% of --max-memory; auto: a fifth of the cgroup's " +
 		"or machine's memory; 0: none"},
 	{"client-query-buffer-limit", "1gb",
@@ -119,7 +122,7 @@ func withLimits(c *cobra.Command, o *server.Options) *cobra.Command {
 func groupServeFlags(c *cobra.Command) {
 	usage.GroupFlags(c, "Common", "peers key listen password-file state-dir max-memory http")
 	usage.GroupFlags(c, "Cluster",
-		"config id storage set join bootstrap no-bootstrap hold-level verify-every")
+		"config id storage set join bootstrap no-bootstrap hold-level verify-every replicas-here")
 	usage.GroupFlags(c, "Network between replicas",
 		"interface queue core bind shared-memory insecure")
 	usage.GroupFlags(c, "Clients", `tls-cert tls-key maxclients idle-timeout maxmemory-clients

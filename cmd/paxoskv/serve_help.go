@@ -22,7 +22,7 @@ JSON, it warns and accepts only the literal text.
 or whose command runs.
 
 --maxmemory-clients spares clients that sent CLIENT NO-EVICT ON. A percentage
-means auto if maxmemory is not set. The class pubsub of
+means auto if maxmemory is 0. The class pubsub of
 --client-output-buffer-limit also limits unread invalidations.
 
 store-reference.md has the limits, memory and Sentinels.

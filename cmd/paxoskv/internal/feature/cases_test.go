@@ -114,6 +114,18 @@ var cases = []struct {
 	{"LuaMemory", feature.LuaMemory, sized("local text = ('x'):rep(7e7)")},
 	{"ExactCosts", 0, func(w *writer) { w.measureScript("text:upper()") }},
 
+	{"SizedWaiters", feature.SizedWaiters, func(w *writer) {
+		w.do("CONFIG SET maxmemory 80000000")
+		w.dial(len(w.processes) - 1).send([]string{"BLPOP", "wide", strings.Repeat("x", 6e6), "0"})
+		time.Sleep(2 * pause)
+		w.pipe(strings.Fields("RPUSH wide a b"), w.script("note(r('llen', 'wide'))"))
+		w.do("CONFIG SET maxmemory 0")
+	}},
+	{"LeanCosts", feature.LeanCosts, func(w *writer) {
+		w.eval("for i = 1, 200000 do r('zadd', 'ranks', i, i) end r('setrange', 'big', 7e7, 'x')")
+		sized("r('zremrangebyrank', 'ranks', 0, -2)")(w)
+		w.do("DEL ranks big")
+	}},
 	{"Claims", feature.Claims, func(w *writer) {
 		if w.level >= feature.Claims { // below it, the answer does not come from the log
 			w.question = askPrimary

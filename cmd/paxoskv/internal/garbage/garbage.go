@@ -7,6 +7,7 @@ package garbage
 
 import (
 	"runtime"
+	"sync/atomic"
 
 	"wirepaxos/internal/sys"
 )
@@ -14,7 +15,7 @@ import (
 // interval is how many bytes a command allocates between two looks at the heap.
 const interval = 4 << 20
 
-// Pacer paces the allocations of one command. Its zero value is ready for use.
+// Pacer paces the allocations of one goroutine. Its zero value is ready for use.
 type Pacer struct {
 	bytes       int    // since the last look
 	collectedAt uint64 // all bytes that the process had allocated at the last forced collection
@@ -31,15 +32,36 @@ func (p *Pacer) Allocate(n int) {
 
 func (p *Pacer) makeRoom(n int) {
 	p.bytes = 0
+	h := readHeap()
+	// If the live heap alone exceeds the limit, collections must not take all the time.
+	isDue := h.allocated-p.collectedAt >= h.live/16 || uint64(n) >= h.live/16
+	if !isDue || h.fits(n) {
+		return
+	}
+	p.collectedAt = h.allocated
+	runtime.GC()
+	if relieve := relief.Load(); relieve != nil && !readHeap().fits(n) && (*relieve)() {
+		runtime.GC()
+	}
+}
+
+// heap has Go's memory limit and its use, in bytes.
+type heap struct{ limit, inUse, live, allocated uint64 }
+
+func readHeap() heap {
 	m := sys.Metrics("/gc/gomemlimit:bytes", "/memory/classes/total:bytes",
 		"/memory/classes/heap/released:bytes", "/memory/classes/heap/free:bytes",
 		"/gc/heap/live:bytes", "/gc/heap/allocs:bytes")
-	limit, inUse := m[0], m[1]-m[2]-m[3]
-	live, allocated := m[4], m[5]
-	// If the live heap alone exceeds the limit, collections must not take all the time.
-	isDue := allocated-p.collectedAt >= live/16
-	if isDue && inUse+uint64(max(n, interval)) > limit {
-		p.collectedAt = allocated
-		runtime.GC()
-	}
+	return heap{limit: m[0], inUse: m[1] - m[2] - m[3], live: m[4], allocated: m[5]}
+}
+
+func (h heap) fits(n int) bool { return h.inUse+uint64(max(n, interval)) <= h.limit }
+
+var relief atomic.Pointer[func() bool]
+
+// OnShortage names a function for the case that an allocation does not fit even after a collection,
+// until stop is called. It reports whether it has let go of any memory.
+func OnShortage(relieve func() bool) (stop func()) {
+	relief.Store(&relieve)
+	return func() { relief.CompareAndSwap(&relieve, nil) }
 }

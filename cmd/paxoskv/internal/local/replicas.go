@@ -86,7 +86,8 @@ func (l *local) runOnce(ctx context.Context, i int) error {
 	// Clients find the read-only port through the Sentinels, so any will do.
 	cmd := exec.Command(l.Program, "serve", "--config", l.file, "--id", strconv.Itoa(r.ID),
 		"--listen", l.bound(r.Addr), "--sentinel-listen", l.bound(r.Sentinel),
-		"--read-only-listen", net.JoinHostPort(l.Host, "0"), "--state-dir", l.directory(i))
+		"--read-only-listen", net.JoinHostPort(l.Host, "0"), "--state-dir", l.directory(i),
+		"--replicas-here", strconv.Itoa(Replicas))
 	if l.Announce != l.Host {
 		cmd.Args = append(cmd.Args, "--announce", r.Addr)
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -33,7 +34,15 @@ func (s *Server) maxClientsWith(at *endpoint, files sys.Files) int {
 	if at == &s.sentinelPort { // its clients need no password, so they must not take all
 		share /= 2
 	}
-	return min(int(s.limits.Load().clients), share)
+	return min(int(s.limits.Load().clients), share, s.maxConnections())
+}
+
+// maxConnections returns how many connections the memory allows on all ports.
+func (s *Server) maxConnections() int {
+	if s.limits.Load().hasClients {
+		return math.MaxInt
+	}
+	return s.buffers.maxConnections()
 }
 
 func (s *Server) accept(l net.Listener, to *endpoint) {
@@ -69,6 +78,7 @@ func (s *Server) admit(to *endpoint, files sys.Files) (why string) {
 	if why == "" {
 		s.door.sockets++
 		to.admitted++
+		s.buffers.connections.Add(1)
 	}
 	return why
 }
@@ -80,6 +90,11 @@ func (s *Server) whyFull(at *endpoint, files sys.Files) string {
 		return fmt.Sprintf("%d are connected, and --maxclients is %d. Look for leaked connections "+
 			"with CLIENT LIST, close idle ones with --idle-timeout, or raise the limit",
 			at.admitted, limit)
+	case s.door.sockets >= s.maxConnections():
+		return fmt.Sprintf("%d are connected, and %s of memory allow no more. Look for leaked "+
+			"connections with CLIENT LIST, close idle ones with --idle-timeout, add memory, or set "+
+			"--maxclients",
+			s.door.sockets, human(int(s.buffers.processMemory.Load())))
 	case s.door.sockets >= files.Clients || at.admitted >= s.maxClientsWith(at, files):
 		return fmt.Sprintf("%d are connected, and the limit of %d open files allows no more. Look "+
 			"for leaked connections with CLIENT LIST, close idle ones with --idle-timeout, or "+
@@ -95,6 +110,7 @@ func (c *conn) unlist() {
 		c.server.door.mu.Lock()
 		defer c.server.door.mu.Unlock()
 		c.admitted--
+		c.server.buffers.connections.Add(-1)
 	}
 }
 

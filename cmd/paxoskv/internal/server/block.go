@@ -26,7 +26,9 @@ type blocking struct {
 // block runs a command that waits until a key has an element.
 func (c *conn) block(command *store.Command, args [][]byte) {
 	args = cloneArgs(args) // the input buffer is refilled during the wait
-	if c.write() != nil {  // the earlier replies must not wait for this one
+	c.blockedBytes = blockedCopies * sizeOf(args)
+	defer func() { c.blockedBytes = 0 }()
+	if c.write() != nil { // the earlier replies must not wait for this one
 		c.closing = true
 		return
 	}
@@ -43,6 +45,18 @@ func (c *conn) block(command *store.Command, args [][]byte) {
 		}
 		c.out.Buffer = append(c.out.Buffer, result...)
 	})
+}
+
+// blockedCopies is how often the server holds the arguments of a blocked command.
+const blockedCopies = 3
+
+// sizeOf returns the memory of a command's arguments.
+func sizeOf(args [][]byte) int {
+	bytes := len(args) * argumentSize
+	for _, arg := range args {
+		bytes += len(arg)
+	}
+	return bytes
 }
 
 func cloneArgs(args [][]byte) [][]byte {
@@ -118,7 +132,7 @@ func (b *blocking) cancel() {
 // unpark runs a store.Collect or store.Cancel request, even during CLIENT PAUSE.
 func (s *Server) unpark(r *store.Request) (reply []byte, err error) {
 	r.Wall = s.wallTime(time.Now())
-	result, err := s.runWatched(writes, func() (store.Result, error) { return s.run(r, writes) })
+	result, err := s.runWatched(writes, func() (store.Result, error) { return s.write(r) })
 	return result.Replies, err
 }
 
@@ -217,6 +231,7 @@ func (b *blocking) await() (reply []byte, err error) {
 // listen reads ahead until stop is called, to detect that a blocked client has disconnected, and to
 // let it send the rest of its pipeline.
 func (c *conn) listen() (gone chan struct{}, stop func()) {
+	c.releaseClaims()
 	gone, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)

@@ -2,39 +2,31 @@ package server
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
-	"golang.org/x/sys/unix"
-
 	"wirepaxos/internal/wait"
 )
 
-// buffers counts the memory that the clients of all ports hold. A connection changes the counts
-// only when one of its buffers changes size, so ordinary commands do not touch them.
+// buffers keeps the clients of all ports within their account.
 type buffers struct {
-	input  atomic.Int64 // see clientInfo.held
-	output atomic.Int64 // in all outboxes; a message for several clients counts once
+	account
+	commands, replies, log admission // of long ones: see the account's shares
 
-	limit         atomic.Int64  // maxmemory-clients in bytes; 0: none
-	processMemory atomic.Int64  // see ProcessMemory
-	maxMemory     atomic.Int64  // the store's limit, as last seen
-	futile        atomic.Int64  // up to this total, shed has just found nobody to close
-	exceeded      chan struct{} // wakes watchClients
-	changing      sync.Mutex    // held by fitBuffers and shed
+	futile   atomic.Int64  // up to this total, shed has just found nobody to close
+	exceeded chan struct{} // wakes watchClients
+	changing sync.Mutex    // held by fitBuffers and shed
 
 	maxInput, maxOutput recentMax // of one client
 }
 
-func (b *buffers) total() int64 { return b.input.Load() + b.output.Load() }
-
-func (b *buffers) isOver() bool {
-	limit := b.limit.Load()
-	return limit > 0 && b.total() > limit
+func (b *buffers) init() {
+	b.exceeded = make(chan struct{}, 1)
+	b.commands.capacity = b.forLongCommands
+	b.replies.capacity = b.forLongReplies
+	b.log.capacity = b.forLog
 }
 
 // recentMax is the largest value of the current and the previous period.
@@ -49,24 +41,6 @@ func (m *recentMax) note(n int) {
 func (m *recentMax) rotate()     { m.previous.Store(m.current.Swap(0)) }
 func (m *recentMax) load() int64 { return max(m.current.Load(), m.previous.Load()) }
 
-// cgroupMemory returns the memory limit of the process's cgroup, or an error if it has none.
-var cgroupMemory = memlimit.FromCgroup
-
-// ProcessMemory returns the memory of the machine, or the cgroup's limit if that is lower.
-func ProcessMemory() int64 {
-	var machine unix.Sysinfo_t
-	_ = unix.Sysinfo(&machine) // it fails only for a wrong address
-	bytes := uint64(machine.Totalram) * uint64(machine.Unit)
-	if limit, err := cgroupMemory(); err == nil {
-		bytes = min(bytes, limit)
-	}
-	return int64(min(bytes, math.MaxInt64))
-}
-
-// memoryShare divides the process's memory into the default of maxmemory-clients. The data may take
-// a third, and as much again during a checkpoint.
-const memoryShare = 5
-
 // fitBuffers derives the limit on all buffers from the settings.
 func (s *Server) fitBuffers() {
 	b := &s.buffers
@@ -74,11 +48,11 @@ func (s *Server) fitBuffers() {
 	defer b.changing.Unlock()
 	switch l, maxMemory := s.limits.Load(), b.maxMemory.Load(); {
 	case l.memoryPercent > 0 && maxMemory > 0:
-		b.limit.Store(max(1, int64(float64(maxMemory)*float64(l.memoryPercent)/100)))
+		b.fit(max(1, int64(float64(maxMemory)*float64(l.memoryPercent)/100)), false)
 	case l.memory == fitsMemory:
-		b.limit.Store(b.processMemory.Load() / memoryShare)
+		b.fit(b.processMemory.Load()/accountShare, true)
 	default:
-		b.limit.Store(l.memory)
+		b.fit(l.memory, false)
 	}
 }
 
@@ -170,6 +144,20 @@ func (s *Server) shed() {
 	}
 }
 
+// relieve makes room for an allocation that cannot wait or fail, such as one of a log entry. It
+// reports whether it has closed clients. The account recovers with the next measurement.
+func (s *Server) relieve() bool {
+	b := &s.buffers
+	before := b.total()
+	b.afford(-before)
+	s.fitBuffers()
+	if !b.isOver() {
+		return false
+	}
+	s.shed()
+	return b.total() < before
+}
+
 // Reasons for an eviction.
 const (
 	overTotal = iota
@@ -193,6 +181,9 @@ func (c *conn) evict(why eviction) {
 	if c.evicted.CompareAndSwap(nil, &why) {
 		c.server.stats.evicted[min(why.reason, overOutput)].Add(1)
 		c.releaseInput()
+		if c.isEvicted != nil {
+			close(c.isEvicted)
+		}
 		c.outbox.close(c)
 	}
 }
@@ -237,9 +228,13 @@ func (s *Server) watchClients() {
 		case <-s.ended.Done():
 			return
 		case <-b.exceeded:
+		case spare := <-s.Spare:
+			b.afford(spare)
+			s.fitBuffers()
 		case <-ticks:
 			if n++; n%clientsPeriod == 0 {
-				b.processMemory.Store(ProcessMemory())
+				s.readMemory()
+				s.fitMaxMemory()
 				b.maxInput.rotate()
 				b.maxOutput.rotate()
 			}

@@ -89,7 +89,7 @@ func TestSettingAllClocksIsNoOutage(t *testing.T) {
 	all.dial(0).expect("SET k v EX 3600 => +OK")
 	all.awaitBound(0)
 	for _, s := range all.servers { // one that is still starting would take the step for an outage
-		all.await(func() bool { return s.quorum.lost() == nil && !s.clock.catchingUp.Load() })
+		all.await(func() bool { return s.quorum.lost() == nil && !s.clock.debt.isOwed() })
 	}
 	for _, s := range all.servers {
 		s.clock.skew.Store(int64(step))

@@ -97,7 +97,7 @@ type clientInfo struct {
 	// Bytes:
 	unread, input int // unparsed input, and the size of the input buffer
 	transaction   int
-	retained      int  // memory of the transaction, watched keys and subscriptions
+	retained      int  // memory of all that outlasts a burst, such as a transaction
 	held          int  // input and retained, as counted in buffers.input
 	released      bool // it no longer counts there
 
@@ -119,7 +119,13 @@ func (c *conn) updateInfoAt(now time.Time) {
 	defer s.mu.Unlock()
 	s.seen, s.database, s.protocol, s.queued = now, c.database, c.out.Protocol, -1
 	s.stale, s.unread, s.input, s.transaction = c.stale, c.in.unread(), c.in.size(), 0
-	s.retained = c.subscriptionBytes
+	s.retained = c.subscriptionBytes + c.blockedBytes
+	if names := len(s.name) + len(s.library[0]) + len(s.library[1]); names > defaultBuffer {
+		s.retained += names // shorter ones are part of connectionSize
+	}
+	if c.cache != nil {
+		s.retained += len(c.cache.prefixes) * (maxPrefix + trackedSize)
+	}
 	if len(c.watches) > 0 {
 		s.retained += c.watchedBytes
 	}

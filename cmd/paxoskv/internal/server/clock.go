@@ -8,6 +8,7 @@ import (
 
 	"wirepaxos/cmd/paxoskv/internal/store"
 	"wirepaxos/internal/wait"
+	"wirepaxos/paxos/replica"
 )
 
 // A request carries its server's Unix time, which gets into expiry times, stream ids and exports.
@@ -25,9 +26,11 @@ type wallClock struct {
 	majority atomic.Pointer[clockLead] // nil: fewer than two peers have sent their clocks
 	skew     atomic.Int64              // tests add it to this machine's clock
 
-	storeMajority int           // of the replicas, if some acceptors have no store; else 0
-	catchingUp    atomic.Bool   // the server has a quorum, but serves only its peers: see catchUp
-	heard         chan struct{} // there is news for renewBound
+	debt        debt
+	unpaid      atomic.Pointer[string] // why the debt has lasted, or nil
+	suspensions suspensions
+	heard       chan struct{}               // there is news for renewBound
+	voters      func() []replica.VoterClock // Replica.VoterClocks, except in tests
 
 	// These are guarded by others.mu.
 	asked      uint64        // the number of the latest livenessQuery
@@ -39,6 +42,29 @@ type wallClock struct {
 type clockLead struct {
 	min, max time.Duration
 	measured time.Duration // by Server.steadyTime
+}
+
+func (s *Server) initClock() {
+	c := &s.clock
+	c.peers = map[uint16]clockLead{}
+	c.heard = make(chan struct{}, 1)
+	c.debt.wake = make(chan struct{}, 1)
+	c.voters = func() []replica.VoterClock { return s.replica.VoterClocks() }
+	c.suspensions.total = suspendedFor
+	c.suspensions.seen.Store(int64(suspendedFor()))
+}
+
+// clockBound is Store.ClockBound. During a debt the store's clock may skip any time.
+func (s *Server) clockBound() (bound, excess time.Duration, ok bool) {
+	if s.clock.debt.isOwed() {
+		return 0, 0, false
+	}
+	return s.replica.ClockBound()
+}
+
+// checkSuspension incurs a debt if the machine has been suspended. Call it before a time is used.
+func (s *Server) checkSuspension(now time.Time) {
+	s.clock.suspensions.check(s.machineTime(now)-s.steadyTime(now), &s.clock.debt)
 }
 
 // steadyTime returns the Unix time of the server's start plus the monotonic time since then.
@@ -54,6 +80,7 @@ func (s *Server) machineTime(now time.Time) time.Duration {
 // wallTime returns the Unix time that clients see.
 func (s *Server) wallTime(now time.Time) time.Duration {
 	own, steady, lead := s.machineTime(now), s.steadyTime(now), s.clock.majority.Load()
+	s.clock.suspensions.check(own-steady, &s.clock.debt)
 	switch {
 	case lead == nil:
 	case own < steady+lead.min-clockTolerance:

@@ -26,7 +26,7 @@ func (s *Server) settings() [][2]string {
 	if s.read(get) != nil {
 		s.replica.Peek(get)
 	}
-	maxMemory := changed.MaxMemory(s.MaxMemory)
+	maxMemory := changed.MaxMemory(s.defaultMaxMemory())
 	s.buffers.maxMemory.Store(int64(maxMemory))
 	return append([][2]string{
 		{"appendonly", "yes"}, // redis-benchmark shows it

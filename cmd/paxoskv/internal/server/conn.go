@@ -53,7 +53,12 @@ type conn struct {
 	info              clientInfo
 	busy              atomic.Bool // it has commands to run, so it is not idle
 	evicted           atomic.Pointer[eviction]
-	subscriptionBytes int // memory of its subscriptions
+	subscriptionBytes int   // memory of its subscriptions
+	reservedBytes     int64 // see reserveTopics
+	blockedBytes      int   // memory of its blocked command
+
+	longCommand, longRequest, longReply claim
+	isEvicted                           chan struct{} // closed once evicted is set
 
 	uncommon bool      // this burst had a command that the event loop cannot serve
 	turn     uint32    // result of disks.begin for its request on the event loop
@@ -79,7 +84,12 @@ func (s *Server) serve(n net.Conn, at *endpoint) {
 		n = eventloop.NewConn(tcp, c)
 	}
 	c.Conn, c.in = n, input{from: n, count: &at.stats.received, resized: c.noteInput}
-	c.in.maxMemory = &s.buffers.maxMemory
+	c.in.maxMemory, c.in.admit = &s.buffers.maxMemory, c.admitLong
+	c.in.isTight = s.buffers.isTight
+	c.isEvicted = make(chan struct{})
+	for _, one := range []*claim{&c.longCommand, &c.longRequest, &c.longReply} {
+		one.stop = c.isEvicted // its memory no longer counts, so it must not wait with it
+	}
 	c.setProtocol(2)
 	c.setAuthenticated(s.Password == "")
 	c.clients.add(c)
@@ -91,6 +101,7 @@ func (s *Server) serve(n net.Conn, at *endpoint) {
 		return // Serve may have missed this connection when it closed all
 	}
 	malformed := c.run()
+	c.releaseClaims()
 	c.dropSubscriptions()
 	c.stopTracking()
 	c.finish(malformed)
@@ -141,7 +152,36 @@ func (c *conn) run() (malformed bool) {
 func (c *conn) awaitInput() bool {
 	c.busy.Store(false)
 	defer c.busy.Store(true)
-	return c.checkInput() && (c.tryLoop() || c.in.fill() == nil)
+	if c.in.start > 0 { // commands have run, and the next one is admitted anew
+		c.releaseClaims()
+	}
+	return c.checkInput() && (c.tryLoop() || c.fill() == nil)
+}
+
+// fill reads more input, and shows the progress of a long command to those that wait behind it.
+func (c *conn) fill() error {
+	if c.in.isSmall() {
+		return c.in.fill()
+	}
+	before := c.in.unread()
+	c.longCommand.isReading.Store(true)
+	err := c.in.fill()
+	c.longCommand.isReading.Store(false)
+	c.longCommand.received.Add(int64(c.in.unread() - before))
+	return err
+}
+
+// admitLong waits until the input may take so many bytes. Meanwhile the rest of the command stays
+// in the socket.
+func (c *conn) admitLong(bytes int) bool {
+	c.busy.Store(true)
+	defer c.busy.Store(false)
+	return c.server.buffers.commands.take(c.server.ended, &c.longCommand, bytes)
+}
+
+func (c *conn) releaseClaims() {
+	c.server.buffers.commands.release(&c.longCommand)
+	c.server.buffers.replies.release(&c.longReply)
 }
 
 // lingerTimeout is how long a client may be silent before it is closed after a fatal protocol
@@ -297,12 +337,15 @@ func (c *conn) wait(command *store.Command, args [][]byte) {
 // dropWaiting removes the first n queued commands.
 func (c *conn) dropWaiting(n int) {
 	c.waiting = slices.Delete(c.waiting, 0, n)
+	if len(c.waiting) == 0 && cap(c.waiting) > keptArgs {
+		c.waiting = nil
+	}
 	c.reading = c.reading || len(c.waiting) == 0
 }
 
 // complete fills in a request's per-connection settings and timestamp.
 func (c *conn) complete(r *store.Request, now time.Time) {
-	r.Protocol, r.Database, r.MaxMemory = c.out.Protocol, c.database, c.server.MaxMemory
+	r.Protocol, r.Database, r.MaxMemory = c.out.Protocol, c.database, c.server.defaultMaxMemory()
 	r.Wall = c.server.wallTime(now)
 }
 
@@ -346,6 +389,9 @@ func (c *conn) submit() {
 
 // submitOnce sends one request. Commands that the store did not reach stay queued.
 func (c *conn) submitOnce() {
+	if cap(c.in.args) > fewArgs {
+		c.noteInput()
+	}
 	r := store.Request{Commands: c.waiting}
 	result, err := c.request(&r, c.reading)
 	if err != nil {
@@ -391,6 +437,7 @@ func (c *conn) pass(replies []byte) (sent bool) {
 // request runs a request and returns the replies. If the outcome is unknown, it closes the
 // connection without a reply.
 func (c *conn) request(r *store.Request, reading bool) (store.Result, error) {
+	c.server.buffers.replies.release(&c.longReply) // its reply is sent or queued
 	began := time.Now()
 	c.complete(r, began)
 	how := writes
@@ -407,10 +454,13 @@ func (c *conn) request(r *store.Request, reading bool) (store.Result, error) {
 		c.server.tracker.prepare(c.cache, r)
 	}
 	result, err := c.server.runWatched(how, func() (store.Result, error) {
-		if how == writes && !c.muted() {
-			return c.server.runCounting(*r)
+		switch {
+		case how != writes:
+			return c.query(r, how)
+		case c.muted():
+			return c.server.writeIn(&c.longRequest, r)
 		}
-		return c.server.run(r, how)
+		return c.runCounting(*r)
 	})
 	c.timeRequest(began, r.Commands)
 	if err != nil {

@@ -19,6 +19,7 @@ var connectionCommands = []command{
 		return nil
 	}),
 	row("quit", -1, beforeAuth|whileSubscribed|direct, func(c *conn, _ [][]byte) error {
+		c.unsubscribeAll() // so that no PUBLISH counts a client that has the reply
 		c.out.Simple("OK")
 		c.closing = true
 		return nil

@@ -38,7 +38,7 @@ func (s *Server) expireKeys() {
 		case removing, // one request removes a limited number of keys
 			late >= 0 && (late >= s.quorum.atLeast(expiryGrace) || s.replica.Leads()):
 			s.waitForPause(true)
-			_, err := s.run(&store.Request{Protocol: 2}, writes)
+			_, err := s.write(&store.Request{Protocol: 2})
 			removing = err == nil
 		}
 		if !removing {
@@ -51,6 +51,7 @@ func (s *Server) expireKeys() {
 // one of them may be over, an empty log entry advances the replicated clock first.
 func (c *conn) readKeys(keys [][]byte, fn func()) error {
 	s := c.server
+	s.checkSuspension(time.Now())
 	needsLog := false
 	err := s.read(func() {
 		needsLog = slices.ContainsFunc(keys, func(key []byte) bool {
@@ -64,7 +65,7 @@ func (c *conn) readKeys(keys [][]byte, fn func()) error {
 		return err
 	}
 	_, err = s.runWatched(reads, func() (store.Result, error) {
-		return s.run(&store.Request{Protocol: 2}, writes)
+		return s.write(&store.Request{Protocol: 2})
 	})
 	if err != nil {
 		return err

@@ -31,7 +31,7 @@ func TestPauseHoldsExpiry(t *testing.T) {
 			set := store.Request{Protocol: 2,
 				Commands: [][][]byte{bytes.Fields([]byte("SET a 1 PX 1"))}}
 			_, before := state()
-			_, err := s.run(&set, writes)
+			_, err := s.write(&set)
 			time.Sleep(3 * expiryInterval)
 			keys, after := state()
 			if err == nil && keys == 0 && after == before+1 {

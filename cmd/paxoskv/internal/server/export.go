@@ -64,7 +64,7 @@ func export(c *conn, _ [][]byte) (err error) {
 		return fmt.Errorf("ERR this replica writes %d exports already: try later", maxExports)
 	}
 	var write func(io.Writer) error
-	freeze := func() { write = c.server.Store.ExportUnder(c.server.MaxMemory) }
+	freeze := func() { write = c.server.Store.ExportUnder(c.server.defaultMaxMemory()) }
 	if c.stale && c.server.hasState() {
 		c.server.replica.Peek(freeze)
 	} else if err := c.server.read(freeze); err != nil {

@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"math/bits"
+	"net"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
+	"wirepaxos/cmd/paxoskv/internal/garbage"
 	"wirepaxos/paxos/replica"
 )
 
@@ -20,6 +23,7 @@ const (
 	// maxFrame bounds a command's size. It leaves space for the request's other fields.
 	maxFrame = replica.MaxCommand - 1<<20
 	maxArgs  = 1 << 20
+	keptArgs = 1024 // a connection keeps the memory for so many between two bursts
 	// An oversized command within these Redis limits is discarded, and the connection stays open.
 	maxDroppedLen  = 512 << 20 // bytes of an argument
 	maxDroppedArgs = math.MaxInt32
@@ -34,9 +38,12 @@ type input struct {
 	from          io.Reader
 	authenticated bool
 
-	maxMemory  *atomic.Int64 // of the store; may be nil
-	count      *atomic.Int64 // counts bytes read; may be nil
-	resized    func()        // called when buffer changes size; may be nil
+	maxMemory  *atomic.Int64        // of the store; may be nil
+	count      *atomic.Int64        // counts bytes read; may be nil
+	resized    func()               // called when buffer changes size; may be nil
+	admit      func(bytes int) bool // waits until a long command may take them; may be nil
+	isTight    func() bool          // memory is short; may be nil
+	pacer      garbage.Pacer
 	buffer     []byte
 	start, end int      // the unparsed part of buffer
 	args       [][]byte // backing array for the arguments of the burst
@@ -49,6 +56,7 @@ type input struct {
 	missing  int  // arguments left to parse
 	dropping bool // it is too large
 	maxSize  int  // bytes that it may have
+	declared int  // its size up to the end of the argument that is incomplete
 }
 
 // errTooLarge is the only recoverable error of next.
@@ -91,8 +99,17 @@ func (in *input) isSmall() bool {
 // unread returns the number of unparsed bytes.
 func (in *input) unread() int { return in.end - in.start + in.aheadBytes }
 
-// size returns the memory of the input.
-func (in *input) size() int { return len(in.buffer) + len(in.ahead)*maxBurst }
+// fewArgs is how many arguments of a burst connectionSize covers.
+const fewArgs = 128
+
+// size returns the memory of the input. An argument may also be a command in conn.waiting.
+func (in *input) size() int {
+	bytes := len(in.buffer) + len(in.ahead)*maxBurst
+	if cap(in.args) > fewArgs {
+		bytes += 2 * cap(in.args) * argumentSize
+	}
+	return bytes
+}
 
 // rewind moves the parser back to the start of a command read since the last fill.
 func (in *input) rewind(start int) {
@@ -121,7 +138,7 @@ func (in *input) parse(b []byte, collect bool) (whole bool, err error) {
 		if size == 0 || n > maxDroppedArgs || n > maxArgsNoAuth && !in.authenticated {
 			return false, in.lengthError(b, "multibulk")
 		}
-		in.checked, in.missing = size, n
+		in.checked, in.missing, in.declared = size, n, 0
 		in.maxSize = maxFrame
 		if in.maxMemory != nil {
 			in.maxSize = maxCommandSize(in.maxMemory.Load(), n)
@@ -142,6 +159,7 @@ func (in *input) parse(b []byte, collect bool) (whole bool, err error) {
 		case in.dropping || n > in.maxSize-in.checked:
 			in.dropping = true
 		case end+len("\r\n") > len(rest):
+			in.declared = in.checked + end + len("\r\n")
 			return false, nil
 		case rest[end+1] != '\n' || rest[end] != '\r':
 			return false, protocolError("invalid bulk length")
@@ -256,31 +274,62 @@ func (in *input) newBuffer(size int) []byte {
 			return *b
 		}
 	}
+	if size > maxBurst { // the event loop must not wait
+		in.pacer.Allocate(size)
+	}
 	return make([]byte, size)
 }
 
-// fill reads more input. The buffer grows with the bytes received, never with a declared length.
+// longSize returns the size to which the buffer will have to grow for a long command. It doubles,
+// unless the command ends soon after the argument that is incomplete.
+func (in *input) longSize() int {
+	const lastArgs = 8
+	size := max(in.declared, len(in.buffer)) + defaultBuffer
+	if in.missing > lastArgs {
+		size = max(size, 2*len(in.buffer))
+	}
+	if size <= maxPooled {
+		size = 1 << bits.Len(uint(size-1))
+	}
+	return size
+}
+
+func (in *input) mayGrow() bool { return in.isTight == nil || !in.isTight() }
+
+// maxGrowth bounds the factor by which the buffer grows at once.
+const maxGrowth = 8
+
+// fill reads more input. The buffer grows with the bytes received, never with a declared length
+// alone.
 func (in *input) fill() error {
 	size, rest := len(in.buffer), in.buffer[in.start:in.end]
 	switch {
-	case len(rest) == size, in.end == size && size < maxBurst: // there may be more
+	case len(rest) == size && size >= maxBurst:
+		needed := in.longSize()
+		if in.admit != nil && !in.admit(needed) {
+			return net.ErrClosed
+		}
+		size = min(needed, maxGrowth*size)
+	case len(rest) == size, in.end == size && size < maxBurst && in.mayGrow(): // there may be more
 		size = max(defaultBuffer, 2*size)
 	case len(rest) == 0 && (size > maxBurst || in.end < size/4):
 		size = defaultBuffer
+	case in.start > 0 && size > maxBurst && len(rest) < maxBurst: // a long command has ended
+		size = maxBurst
 	}
 	resized := size != len(in.buffer)
 	if resized {
 		old := in.buffer
 		in.buffer = in.newBuffer(size)
 		copy(in.buffer, rest)
-		if len(rest) == 0 && len(old) > maxBurst && len(old) <= maxPooled {
+		if size < len(old) && len(old) > maxBurst && len(old) <= maxPooled {
 			largeBuffers.Put(&old)
 		}
 	} else {
 		copy(in.buffer, rest)
 	}
 	in.args = in.args[:0]
-	if cap(in.args) > maxBurst/64 {
+	if cap(in.args) > keptArgs {
 		in.args = nil
 	}
 	in.start, in.end = 0, len(rest)

@@ -16,6 +16,7 @@ import (
 // CONFIG SET change them, by Redis's names. The server replaces them as a whole.
 type limits struct {
 	clients        int64
+	hasClients     bool  // that was set, so the memory does not lower it
 	timeoutSeconds int64 // 0: none
 	memory         int64 // bytes of all clients' buffers; 0: no limit; or fitsMemory
 	memoryPercent  int64 // of maxmemory; if there is one, it overrides memory
@@ -62,6 +63,7 @@ func (l *limits) set(name, value string) (err error) {
 	switch name {
 	case "maxclients":
 		l.clients, err = parseInteger(value, 1, math.MaxUint32)
+		l.hasClients = true
 	case "timeout":
 		if d, err := time.ParseDuration(value); err == nil && d%time.Second == 0 {
 			value = strconv.Itoa(int(d / time.Second))
@@ -145,7 +147,7 @@ func checkRange(n, low, high int64) error {
 // limitSettings returns the limits in force, for CONFIG GET.
 func (s *Server) limitSettings() [][2]string {
 	l := s.limits.Load()
-	memory := fmt.Sprint(s.buffers.limit.Load())
+	memory := fmt.Sprint(s.buffers.setLimit.Load())
 	if l.memoryPercent > 0 && s.buffers.maxMemory.Load() > 0 {
 		memory = fmt.Sprint(l.memoryPercent, "%")
 	}

@@ -41,7 +41,7 @@ func (c *conn) isOrdinary() bool {
 func (s *Server) takesCommon() bool {
 	p := s.pause.Load()
 	return s.quorum.state.Load().Err() == nil && !s.disks.stopped.Load() && !s.draining.Load() &&
-		(p == nil || time.Now().After(p.until))
+		!s.clock.debt.isOwed() && (p == nil || time.Now().After(p.until))
 }
 
 // Receive implements eventloop.Client, with the next three methods.
@@ -52,6 +52,9 @@ func (c *conn) Receive(b *eventloop.Burst, now time.Time) bool {
 	b.Commands, b.ReadOnly = c.waiting, c.reading
 	if common && len(c.waiting) > 0 {
 		c.complete(&b.Request, now)
+		if c.server.clock.debt.isOwed() { // the machine has just resumed
+			return false
+		}
 		c.turn, c.began = c.server.disks.begin(), now
 		c.busy.Store(true)
 	}

@@ -78,13 +78,11 @@ func (s *Server) initNotes() {
 	o.asked, o.reannounce = make(chan request, maxQueries), make(chan struct{}, 1)
 	o.timeout, o.live, o.open = answerTimeout, map[uint16]uint64{}, map[uint64]*query{}
 	o.quiet, o.announcedAt = map[uint16]bool{}, map[uint16]uint64{}
-	s.Store.Noted, s.clock.peers = s.noted, map[uint16]clockLead{}
-	s.clock.heard = make(chan struct{}, 1)
+	s.Store.Noted = s.noted
 }
 
 // expectOthers marks the replicas of a cluster file as live, before the replica opens.
 func (s *Server) expectOthers(f *cluster.File) {
-	s.clock.countStores(f)
 	for _, n := range f.Learners() {
 		if n.Roles.Has(cluster.Client) && n.ID != s.Node {
 			s.others.live[n.ID] = 0
@@ -155,10 +153,7 @@ func number(b []byte) uint64 {
 
 // broadcast submits control messages to the log, and reports whether they were applied.
 func (s *Server) broadcast(notes ...[][]byte) bool {
-	quorum := context.Context(s.quorum.state.Load())
-	if s.clock.catchingUp.Load() {
-		quorum = s.ended
-	}
+	quorum := s.quorum.state.Load()
 	s.others.mu.Lock()
 	ctx, cancel := context.WithTimeout(quorum, s.quorum.atLeast(s.others.timeout))
 	s.others.mu.Unlock()
@@ -354,8 +349,12 @@ func clusterWide(name string, arity int,
 	write func(out *store.Replies, args [][]byte, answers [][]string)) command {
 	return row(name, arity, 0, func(c *conn, args [][]byte) error {
 		here, err := localHandlers[name](c.server, c, args)
+		if err != nil {
+			return err
+		}
+		query, err := c.server.postFor(name, args)
 		if err == nil {
-			write(&c.out, args, append(c.server.ask(args...), here))
+			write(&c.out, args, append(c.server.ask(query...), here))
 		}
 		return err
 	})
@@ -399,8 +398,10 @@ func (s *Server) takeQuery(asker uint16, number uint64, words [][]byte, receiver
 			r.args = append(r.args, bytes.Clone(word))
 		}
 	}
-	// A replica that is catching up replays old queries, which must not affect current clients.
-	if s.quorum.lost() == nil || s.clock.catchingUp.Load() {
+	// A replica that starts replays old queries, which must not affect its clients. One that was
+	// cut off has had its clients all along, so it obeys late.
+	isLate := s.quorum.caughtUp.Load() && len(r.args) > 1 && word(r.args[1]) == "kill"
+	if s.quorum.lost() == nil || isLate {
 		select {
 		case s.others.asked <- r:
 		default:
@@ -480,19 +481,19 @@ const receiversQuery = "heard"
 
 // runCounting runs a write request, and corrects its PUBLISH replies to count the subscribers of
 // all replicas, unless the store does. One query covers the whole request.
-func (s *Server) runCounting(r store.Request) (store.Result, error) {
-	commands := r.Commands
+func (c *conn) runCounting(r store.Request) (store.Result, error) {
+	s, commands := c.server, r.Commands
 	publishes := slices.ContainsFunc(commands, isPublish) && !s.storeCountsAll()
 	if publishes && !s.others.enabled.Load() {
 		s.broadcast(store.Note([]byte(noteAnswer))) // checks whether the feature level has risen
 	}
 	if !publishes || !s.others.enabled.Load() {
-		return s.run(&r, writes)
+		return s.writeIn(&c.longRequest, &r)
 	}
 	q, note := s.newQuery([]byte(receiversQuery))
 	defer s.others.forget(q)
 	r.Commands = append(slices.Clip(commands), note)
-	result, err := s.run(&r, writes)
+	result, err := s.writeIn(&c.longRequest, &r)
 	if err != nil || result.Len() == 0 {
 		return result, err
 	}

@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"syscall"
 
+	"wirepaxos/cmd/paxoskv/internal/garbage"
 	"wirepaxos/cmd/paxoskv/internal/store"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
@@ -29,8 +30,10 @@ type Options struct {
 	ReadOnlyListen   string // address of the read-only port; "": none
 	PasswordFile     string // "": clients need no password, and have to be on this machine
 	Cert, Key        string // files for TLS; "": none
-	MaxMemory        uint64
-	Primary          string // see Config
+	MaxMemory        uint64 // see Config, also for the next three
+	Spare            <-chan int64
+	Sharers          int
+	Primary          string
 	Version          string
 	// Opened, if not nil, receives the replica's status function once the replica is open.
 	Opened func(status func() ([]*control.Status, error))
@@ -47,6 +50,7 @@ type Options struct {
 // exit then: its files are safe at any time.
 func Run(ctx context.Context, o Options) error {
 	c := Config{Node: o.Node, Quorum: len(o.File.FirstAcceptors())/2 + 1, MaxMemory: o.MaxMemory,
+		Sharers: o.Sharers, Spare: o.Spare,
 		Primary: o.Primary, TLS: o.Cert != "", Version: o.Version,
 		Warn: o.Warn, Durable: o.File.Storage == cluster.StorageWAL,
 		firstLimits: o.limits, info: o.Info}
@@ -92,7 +96,8 @@ func (s *Server) openAndServe(ctx context.Context, o *Options, listeners []net.L
 	c := o.Config
 	c.Machine, c.Level = &s.gcScheduler, store.Level
 	c.Status, c.Stalled = s.status, s.setStalled
-	c.Guest = loop
+	c.Guest, c.GivesResults = loop, true
+	defer garbage.OnShortage(s.relieve)()
 	r, err := replica.Open(c)
 	if err != nil {
 		loop.Close()

@@ -5,12 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"wirepaxos/cmd/paxoskv/internal/store"
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos/replica"
 )
@@ -110,25 +107,20 @@ func (s *Server) watchQuorum() {
 			return s.replica.Progress()
 		},
 	}
-	var passing time.Time // since when the probes pass; zero: the last one has failed
 	for s.ended.Err() == nil {
 		err := cmp.Or(p.probe(s.ended), s.replica.CutOff())
 		timedOut := errors.Is(err, context.Canceled)
-		if err != nil {
-			passing = time.Time{}
-		} else if passing.IsZero() {
-			passing = time.Now()
-		}
 		switch {
 		case errors.Is(err, replica.ErrClosed):
 			s.end(errors.New("the replica has ended"))
 		case s.ended.Err() != nil:
 		case err == nil && s.quorum.lost() != nil:
-			if s.catchUp(passing) {
-				s.quorum.find()
-				wait.Wake(s.registry.wake)
-				s.sentinel.ChoosePrimary()
-			}
+			s.clock.debt.incur()
+			s.quorum.find()
+			wait.Wake(s.clock.debt.wake)
+			wait.Wake(s.registry.wake)
+			wait.Wake(s.sizes.wake)
+			s.sentinel.ChoosePrimary()
 		case s.loading() && timedOut && !s.peek(func() {}):
 			// The replica is installing a snapshot.
 		case err != nil:
@@ -221,77 +213,3 @@ func reason(err error) error {
 
 // sleep returns earlier if the server ends.
 func (s *Server) sleep(d time.Duration) { _ = wait.Sleep(s.ended, d) }
-
-// access is the consistency that a request needs.
-type access int
-
-const (
-	writes     access = iota // through the log
-	reads                    // linearizable
-	staleReads               // from the local state
-)
-
-// errDown says that a request was not applied, and why.
-type errDown struct{ why error }
-
-func (e errDown) Error() string {
-	if e.why == errLoading {
-		return "LOADING Redis is loading the dataset in memory" // some clients compare all of it
-	}
-	// The node's advice names the other program, which does not find a store's control socket.
-	return "CLUSTERDOWN " + strings.ReplaceAll(e.why.Error(), "wirepaxos admin", "paxoskv admin")
-}
-
-// encodings pools buffers for encoded requests.
-var encodings = sync.Pool{New: func() any { return new([]byte) }}
-
-// run runs a request. The error is errDown if it was not applied, or replica.ErrUnknown.
-func (s *Server) run(r *store.Request, how access) (_ store.Result, err error) {
-	var result []byte
-	if how == staleReads && s.mayReadStale() {
-		s.replica.Peek(func() { result, _ = s.Store.Read(r) })
-		return store.ResultOf(result), nil
-	}
-	ctx, done := s.quorum.state.Load(), false
-	if ctx.Err() != nil {
-		return store.Result{}, errDown{context.Cause(ctx)}
-	}
-	if how == reads {
-		err = s.replica.Read(ctx, func() { result, done = s.Store.Read(r) })
-	}
-	if !done && err == nil {
-		encoded := encodings.Get().(*[]byte)
-		*encoded = r.Append((*encoded)[:0])
-		result, err = s.replica.Submit(ctx, *encoded)
-		if cap(*encoded) <= maxPooled {
-			encodings.Put(encoded)
-		}
-	}
-	if err := s.clientError(ctx, err); err != nil {
-		return store.Result{}, err
-	}
-	return store.ResultOf(result), nil
-}
-
-// read runs fn as a linearizable read.
-func (s *Server) read(fn func()) error {
-	ctx := s.quorum.state.Load()
-	if ctx.Err() != nil {
-		return errDown{context.Cause(ctx)}
-	}
-	return s.clientError(ctx, s.replica.Read(ctx, fn))
-}
-
-// clientError translates the replica's error for the client, and counts successes.
-func (s *Server) clientError(ctx context.Context, err error) error {
-	switch {
-	case err == nil:
-		s.quorum.answered.Add(1)
-	case errors.Is(err, replica.ErrNotApplied):
-		if why := context.Cause(ctx); why != nil {
-			err = why
-		}
-		return errDown{err}
-	}
-	return err
-}

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"wirepaxos/cmd/paxoskv/internal/feature"
@@ -30,6 +31,9 @@ const (
 type registry struct {
 	wake chan struct{}
 
+	storedBytes  atomic.Int64 // of the topics of all replicas: see store.TopicBytes
+	pendingBytes atomic.Int64 // of this replica's topics that are on their way there
+
 	mu      sync.Mutex
 	nodes   map[uint16]store.Registration // as of the last log entry
 	queued  []*enrolment
@@ -50,6 +54,38 @@ func (s *Server) initRegistry() {
 	s.registry.nodes = map[uint16]store.Registration{}
 	s.hub.changed = s.registry.wake
 	s.Store.Registered, s.Store.Restoring = s.registered, s.restoring
+}
+
+var errSubscriptions = redisError("OOM the subscriptions of all replicas have used up their " +
+	"sixth of maxmemory: subscribe to fewer channels, or raise maxmemory")
+
+// reserveTopics charges for the memory that new topics will take in every replica's store. Each
+// replica may take only its part of what is left, since the others may be doing the same.
+func (c *conn) reserveTopics(kind int, names [][]byte) error {
+	s, r := c.server, &c.server.registry
+	bytes := int64(0)
+	for _, name := range names {
+		if c.hub.subscribers(kind, string(name)) == 0 {
+			bytes += int64(store.TopicBytes(len(name)))
+		}
+	}
+	if bytes == 0 || c.isSentinel() {
+		return nil
+	}
+	left := int64(store.MaxSubscriptionBytes(s.buffers.clusterSize())) - r.storedBytes.Load()
+	replicas := int64(2*s.quorumSize() - 1)
+	if r.pendingBytes.Add(bytes)*replicas > left {
+		r.pendingBytes.Add(-bytes)
+		return errSubscriptions
+	}
+	c.reservedBytes += bytes
+	return nil
+}
+
+// releaseTopics follows reserveTopics once the store has the topics, or will never get them.
+func (c *conn) releaseTopics() {
+	c.server.registry.pendingBytes.Add(-c.reservedBytes)
+	c.reservedBytes = 0
 }
 
 // enrol applies a client's changes at an entry of the log, and reports whether it has.
@@ -151,7 +187,7 @@ func (s *Server) submitCounts(previous, next uint64, counts []store.TopicCount) 
 }
 
 func (s *Server) submitControl(r *store.Request) error {
-	_, err := s.runWatched(writes, func() (store.Result, error) { return s.run(r, writes) })
+	_, err := s.runWatched(writes, func() (store.Result, error) { return s.write(r) })
 	return err
 }
 

@@ -102,6 +102,7 @@ func startRisingTo(t *testing.T, level uint32, rise uint64, change func(c *Confi
 			t.Fatal(err)
 		}
 		c.Machine, c.Guest = machine{s.Store, all}, loop
+		c.GivesResults = true
 		c.File.Timing.Lease = time.Minute // a replica that a busy host starves needs no snapshot
 		c.Control = filepath.Join(c.StateDir, "control")
 		all.controls = append(all.controls, c.Control)
@@ -110,6 +111,9 @@ func startRisingTo(t *testing.T, level uint32, rise uint64, change func(c *Confi
 		t.Fatal(err)
 	}
 	for i, s := range all.servers {
+		s.clock.voters = func() []replica.VoterClock {
+			return all.skewed(replicas[i].VoterClocks())
+		}
 		ended := make(chan error, 1)
 		all.ended = append(all.ended, ended)
 		go func() { ended <- s.Serve(replicas[i], listeners[i]) }()
@@ -121,10 +125,19 @@ func startRisingTo(t *testing.T, level uint32, rise uint64, change func(c *Confi
 	})
 	for _, s := range all.servers {
 		all.await(func() bool { // connections for heartbeats are no clients once they are known
-			return s.quorum.lost() == nil && s.heartbeats.Load() >= 2 && s.clients.count() == 0
+			return s.quorum.lost() == nil && !s.clock.debt.isOwed() && s.heartbeats.Load() >= 2 &&
+				s.clients.count() == 0
 		})
 	}
 	return all
+}
+
+// skewed gives the clocks in health reports the skew of their servers.
+func (c *trio) skewed(clocks []replica.VoterClock) []replica.VoterClock {
+	for i := range clocks {
+		clocks[i].Showed += time.Duration(c.servers[clocks[i].Node-1].clock.skew.Load())
+	}
+	return clocks
 }
 
 // setProbeTimeout sets how soon the servers give their quorum up. A busy machine can starve a

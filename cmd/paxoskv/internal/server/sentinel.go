@@ -78,7 +78,7 @@ func (s *Server) newSentinel() *sentinel.Sentinel {
 		TLS: s.TLS, Alone: s.Alone, Lost: s.quorum.lost, Quorum: s.quorumSize,
 		Timeout: s.quorum.atLeast, Deposed: s.dismissClients,
 		Submit: func(r *store.Request) error {
-			_, err := s.run(r, writes)
+			_, err := s.write(r)
 			return err
 		},
 		Publish: s.publishEvent})

@@ -18,14 +18,16 @@ import (
 
 // Config says how a server treats its clients.
 type Config struct {
-	Node      uint16 // of the replica
-	Quorum    int    // size of a majority, until the replica knows the membership
-	Password  string // "": clients need none
-	MaxMemory uint64 // bytes of data above which writes may get OOM; 0: no limit
-	Primary   string // the master name that clients ask a Sentinel for
-	Address   string // advertised host:port; an empty host means any local address
-	TLS       bool   // clients connect with TLS
-	Durable   bool   // the log is on disks
+	Node      uint16       // of the replica
+	Quorum    int          // size of a majority, until the replica knows the membership
+	Password  string       // "": clients need none
+	MaxMemory uint64       // bytes above which writes may get OOM, or AutoMemory; 0: no limit
+	Sharers   int          // replicas that share the memory of the machine or cgroup; 0 counts as 1
+	Spare     <-chan int64 // gets the memory that the process has to spare after each collection
+	Primary   string       // the master name that clients ask a Sentinel for
+	Address   string       // advertised host:port; an empty host means any local address
+	TLS       bool         // clients connect with TLS
+	Durable   bool         // the log is on disks
 	Version   string
 	Warn      func(format string, args ...any)
 
@@ -72,6 +74,8 @@ type Server struct {
 	limits  atomic.Pointer[limits]
 	door    door
 	buffers buffers
+	sizes   sizes
+	board   board
 	slowLog slowLog
 
 	gcScheduler gcScheduler
@@ -96,16 +100,20 @@ func New(c Config) *Server {
 	s.Store.Publish, s.Store.Claimed = s.published, s.sentinel.Claimed
 	s.Store.Applied, s.tracker.cork = s.applied, &s.cork
 	s.waiters.attach(s.Store, c.Node, func(fn func()) { s.replica.Peek(fn) })
-	s.Store.ClockBound = func() (_, _ time.Duration, ok bool) { return s.replica.ClockBound() }
+	s.Store.ClockBound, s.Store.Posted = s.clockBound, s.posted
+	s.initClock()
 	s.initNotes()
 	s.initRegistry()
 	if s.readFiles == nil {
 		s.readFiles = sys.ReadFiles
 	}
 	s.limits.Store(orDefault(c.firstLimits))
-	s.buffers.exceeded = make(chan struct{}, 1)
-	s.buffers.processMemory.Store(ProcessMemory())
-	s.buffers.maxMemory.Store(int64(c.MaxMemory))
+	s.buffers.init()
+	s.tracker.account = &s.buffers.account
+	s.sizes.wake = make(chan struct{}, 1)
+	s.readMemory()
+	s.fitMaxMemory()
+	s.buffers.maxMemory.Store(int64(s.defaultMaxMemory()))
 	s.fitBuffers()
 	return s
 }
@@ -114,10 +122,12 @@ func New(c Config) *Server {
 // reports the end of a stall only at its next sample.
 func (s *Server) applied() {
 	s.cork.flush()
+	s.chargeReplicated()
 	if level := s.Store.AppliedLevel(); level != s.level.Load() {
 		s.level.Store(level)
 		wait.Wake(s.others.reannounce) // for renewBound
 		wait.Wake(s.registry.wake)
+		wait.Wake(s.sizes.wake)
 	}
 	if s.stalled() != nil {
 		s.stall.Store(nil)
@@ -132,6 +142,7 @@ func (s *Server) Serve(r *replica.Replica, listeners ...net.Listener) error {
 		s.loop.Replica = r
 	}
 	close(s.serving)
+	s.obeyPause(true)
 	s.running.Go(s.answerQueries)
 	s.running.Go(s.watchDisks)
 	s.running.Go(s.watchQuorum)
@@ -141,7 +152,9 @@ func (s *Server) Serve(r *replica.Replica, listeners ...net.Listener) error {
 	s.running.Go(s.cancelAbandoned)
 	s.running.Go(s.sample)
 	s.running.Go(s.watchClock)
+	s.running.Go(s.payDebts)
 	s.running.Go(s.renewBound)
+	s.running.Go(s.postSize)
 	s.running.Go(s.register)
 	s.running.Go(s.dropDeadSubscribers)
 	s.running.Go(s.watchClients)

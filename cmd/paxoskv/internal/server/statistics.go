@@ -16,14 +16,13 @@ type statistics struct {
 	evicted                        [overOutput + 1]atomic.Int64 // clients, by reason
 }
 
-// sample updates rate and peak each second, until the server ends.
+// sample updates rate each second, until the server ends.
 func (s *Server) sample() {
 	for s.ended.Err() == nil {
 		began, before := time.Now(), s.stats.commands.Load()
 		s.sleep(time.Second)
 		n := max(s.stats.commands.Load()-before, 0)
 		s.stats.rate.Store(int64(float64(n) / time.Since(began).Seconds()))
-		s.memory()
 	}
 }
 
@@ -31,7 +30,7 @@ func (s *Server) sample() {
 func (s *Server) memory() (bytes int, maxBytes uint64) {
 	s.replica.Peek(func() {
 		settings := s.Store.Settings()
-		bytes, maxBytes = s.Store.Bytes(), settings.MaxMemory(s.MaxMemory)
+		bytes, maxBytes = s.Store.Bytes(), settings.MaxMemory(s.defaultMaxMemory())
 		s.stats.peak.Store(max(s.stats.peak.Load(), int64(bytes)))
 		s.buffers.maxMemory.Store(int64(maxBytes))
 	})

@@ -47,6 +47,9 @@ func (s *Server) status(to *control.Status) {
 			to.Effects = append(to.Effects, text)
 		}
 	}
+	if why := s.clock.unpaid.Load(); why != nil && s.clock.debt.isOwed() {
+		to.Trouble = append(to.Trouble, *why)
+	}
 	var keys, bytes int
 	var settings store.Settings
 	if !s.peek(func() {
@@ -59,17 +62,14 @@ func (s *Server) status(to *control.Status) {
 		return
 	}
 	to.Application["keys"], to.Application["bytes"] = float64(keys), float64(bytes)
-	maxBytes, limit := settings.MaxMemory(s.MaxMemory), "--max-memory"
-	if maxBytes != s.MaxMemory {
-		limit = "the maxmemory of CONFIG SET"
-	}
+	maxBytes := settings.MaxMemory(s.defaultMaxMemory())
 	if maxBytes > 0 {
 		to.Application["most_bytes"] = float64(maxBytes)
 	}
 	if maxBytes > 0 && uint64(bytes) >= maxBytes {
 		to.Trouble = append(to.Trouble, fmt.Sprintf("the store is full: all keys have %s, and "+
-			"%s is %s: commands that add to them are refused", human(bytes), limit,
-			human(int(maxBytes))))
+			"%s is %s: commands that add to them are refused", human(bytes),
+			s.nameMaxMemory(maxBytes), human(int(maxBytes))))
 	}
 }
 

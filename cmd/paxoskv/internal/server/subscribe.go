@@ -51,6 +51,9 @@ func subscribe(kind int) func(*conn, [][]byte) error {
 		if kind == pattern && slices.ContainsFunc(args[1:], isLongSearch) {
 			return errSearch
 		}
+		if err := c.reserveTopics(kind, args[1:]); err != nil {
+			return err
+		}
 		for _, name := range args[1:] {
 			c.subscribe(kind, string(name))
 			c.notice(args[0], name, kind)
@@ -117,6 +120,7 @@ func (c *conn) dropSubscriptions() {
 	c.unsubscribeAll()
 	c.hub.apply(c, c.uncommitted, false)
 	c.uncommitted = nil
+	c.releaseTopics()
 }
 
 // commitSubscriptions makes the changes of a burst take effect, after every message that was
@@ -125,6 +129,7 @@ func (c *conn) dropSubscriptions() {
 func (c *conn) commitSubscriptions() bool {
 	s, changes := c.server, c.uncommitted
 	c.uncommitted = nil
+	defer c.releaseTopics()
 	isLocal := c.isSentinel() || s.replica == nil
 	apply := func() { c.hub.apply(c, changes, false) }
 	isOfLog := func(one subscriptionChange) bool {

@@ -191,7 +191,7 @@ func writeTexts(out *store.Replies, header func(n int), texts []string) {
 }
 
 const (
-	maxTracked  = 128 << 20 // bytes of the table; above it, keys are invalidated at random
+	maxTracked  = 128 << 20 // bytes of the table; above its share, keys are invalidated at random
 	trackedSize = 256       // overhead for each tracked key of each client
 	maxPrefix   = 256       // limits both a prefix's length and a client's number of prefixes
 )
@@ -203,14 +203,14 @@ const (
 // An invalidation must not overtake the reply to a read before it: the client would keep that value
 // for ever. So the client's outbox holds messages from Begin until it has the replies.
 type tracker struct {
-	cork *cork
+	cork    *cork
+	account *account
 
 	mu       sync.Mutex // taken after the store's lock, and before that of an outbox
 	caches   map[uint64]*cache
 	keys     cacheIndex
 	prefixes cacheIndex
 	lengths  [maxPrefix + 1]int // number of prefixes of each length
-	bytes    int                // of keys
 }
 
 // cache is the tracking state of one client. Its connection modifies it under tracker.mu.
@@ -280,7 +280,7 @@ func (t *tracker) forget(key string, c *cache) {
 	if len(c.keys) == 0 {
 		c.keys = nil // a map does not shrink
 	}
-	t.bytes -= len(key) + trackedSize
+	t.account.tracked.Add(-int64(len(key) + trackedSize))
 }
 
 // prepare tags a request with its cache. Reads by a blocking command are not tracked, since
@@ -334,13 +334,13 @@ func (t *tracker) Read(client uint64, name []byte) {
 	key := string(name)
 	c.keys[key] = struct{}{}
 	t.keys.add(key, c)
-	t.bytes += len(key) + trackedSize
-	if t.bytes <= maxTracked {
+	limit := t.account.forTracking()
+	if t.account.tracked.Add(int64(len(key)+trackedSize)) <= limit {
 		return // even the first step of a range is slow in a map that was once large
 	}
 	for evicted, caches := range t.keys {
 		t.invalidate(caches, 0, evicted, nil)
-		if t.bytes <= maxTracked {
+		if t.account.tracked.Load() <= limit {
 			break
 		}
 	}
@@ -380,7 +380,8 @@ func (t *tracker) invalidate(to map[*cache]struct{}, writer uint64, key string, 
 func (t *tracker) Replaced() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keys, t.bytes = cacheIndex{}, 0
+	t.keys = cacheIndex{}
+	t.account.tracked.Store(0)
 	message := invalidation()
 	for _, c := range t.caches {
 		c.keys = nil

@@ -74,7 +74,9 @@ func TestTracking(t *testing.T) {
 	}
 	s := all.servers[0]
 	all.await(func() (free bool) {
-		s.replica.Peek(func() { free = s.Store.Observer == nil && s.tracker.bytes == 0 })
+		s.replica.Peek(func() {
+			free = s.Store.Observer == nil && s.buffers.tracked.Load() == 0
+		})
 		return free
 	})
 	other.expect(`CLIENT TRACKING ON => -ERR tracking needs RESP3…
@@ -149,8 +151,8 @@ func TestUntrackedReads(t *testing.T) {
 		key[0] = byte(i)
 		s.tracker.Read(r.Client, key)
 	}
-	if held := len(c.conn.outbox.held); held != 1+2 || s.tracker.bytes != maxTracked {
-		t.Errorf("%d invalidations, %d bytes", held, s.tracker.bytes)
+	if held := len(c.conn.outbox.held); held != 1+2 || s.buffers.tracked.Load() != maxTracked {
+		t.Errorf("%d invalidations, %d bytes", held, s.buffers.tracked.Load())
 	}
 }
 

@@ -26,6 +26,7 @@ const (
 )
 
 // maxParked bounds the bytes of blocked commands. With their replies they may take twice as much.
+// With maxmemory the bound may be lower: see fitBudget.
 const maxParked = 128 << 20
 
 // Park returns the request that runs a blocking command. Without data the command blocks in the
@@ -86,7 +87,7 @@ func (c *call) park(ticket Ticket) bool {
 		w.args = append([][]byte{args[0], nil}, args[1+len(keys):]...)
 		w.args[len(w.args)-1] = forever
 	}
-	if c.waiters.bytes+w.size() > c.maxParked {
+	if c.waiters.bytes+w.size() > c.granted.parked {
 		return false
 	}
 	for _, texts := range [][][]byte{w.keys, w.args} {
@@ -129,7 +130,7 @@ func (c *call) serveKey(at databaseKey) {
 	q := &c.waiters
 	for t, ok := q.next(queueEntry{databaseKey: at}); ok; t, ok = q.next(t) {
 		switch {
-		case q.spent.exceeds(c.granted.little()) || q.bytes > 2*c.maxParked:
+		case q.spent.exceeds(c.granted.little()) || q.bytes > 2*c.granted.parked:
 			q.remove(t.ticket)
 			c.unparked(t.ticket)
 		case c.canServe(t):

@@ -8,7 +8,6 @@ import (
 	"runtime"
 
 	"wirepaxos/cmd/paxoskv/internal/feature"
-	"wirepaxos/cmd/paxoskv/internal/garbage"
 )
 
 // From feature level 4 on, each command, script or transaction has a work budget, and is charged
@@ -66,11 +65,10 @@ var (
 // meter counts the work of a transaction or a standalone command. A script counts as one command.
 type meter struct {
 	spent, limit work
-	before       work // what was spent when the innermost command began
-	refunded     int  // bytes that are no longer in spent
-	extended     bool // the limit includes that command's allowance
-	changing     bool // something has changed
-	pacer        garbage.Pacer
+	before       work  // what was spent when the innermost command began
+	refunded     int   // bytes that are no longer in spent
+	extended     bool  // the limit includes that command's allowance
+	changing     bool  // something has changed
 	refusal      error // why the budget has stopped a command
 }
 
@@ -83,6 +81,9 @@ type overBudget struct{}
 // refill begins a new budget.
 func (c *call) refill() {
 	c.spent, c.limit, c.refunded, c.extended, c.changing = work{}, c.granted.work, 0, false, false
+	if c.readLimit != 0 {
+		c.limit.bytes = min(c.limit.bytes, max(c.readLimit-len(c.out.Buffer), 0))
+	}
 	if c.refusal != nil { // skips the GC write barrier for most commands
 		c.refusal = nil
 	}
@@ -120,6 +121,11 @@ func (c *call) spareBytes() int { return c.granted.maxBytes - max(c.spent.bytes,
 func (c *call) setLimit(w work) { c.limit = work{w.steps, min(w.bytes, c.granted.maxBytes)} }
 
 func (c *call) exceedBudget() {
+	if bytes := c.spent.bytes + len(c.out.Buffer); c.readLimit != 0 && bytes > c.readLimit {
+		c.needs = max(c.needs, bytes)
+		c.refusal = errSpace
+		panic(overBudget{})
+	}
 	if !c.isMetered() || c.changing && c.undo.number == 0 {
 		c.limit = unlimited
 		return
@@ -311,14 +317,23 @@ func nodeBytes(v value) int {
 
 // unshare charges for n changes to a writable value. While the undo log shares the value, each
 // change copies some tree nodes, until all are copied.
-func (c *call) unshare(v any, n int) {
+func (c *call) unshare(v any, n int) { c.copyNodes(v, n*pathBytes) }
+
+// copyNodes charges for the copies of at most so many bytes of a value's shared nodes.
+func (c *call) copyNodes(v any, bytes int) {
 	if c.undo.uncopied == nil {
 		return
 	}
-	if copied := min(c.undo.uncopied[v], n*pathBytes); copied > 0 {
-		c.undo.uncopied[v] -= copied
-		c.retain(copied/2, copied)
+	copied := min(c.undo.uncopied[v], bytes)
+	if copied <= 0 {
+		return
 	}
+	c.undo.uncopied[v] -= copied
+	held := copied
+	if c.level >= feature.LeanCosts && c.granted.bytes == c.granted.maxBytes {
+		held /= 2 // MemoryBudget has room for two of each byte, and nodes never move
+	}
+	c.retain(copied/2, held)
 }
 
 // payForRemoval pays for the removal of n elements that no argument names.
@@ -328,7 +343,11 @@ func (c *call) payForRemoval(v value, n int) {
 		c.spend(2*visitSteps*n, 0)
 	case *zset:
 		c.spend(4*findSteps(v.len(), 0)*n, 0)
-		c.unshare(v, n)
+		copied := n * pathBytes
+		if c.level >= feature.LeanCosts { // they are adjacent in the tree of ranks
+			copied = min(copied, argBytes*v.len()+2*pathBytes)
+		}
+		c.copyNodes(v, copied)
 	default:
 		c.spend(2*findSteps(v.len(), 0)*n, 0)
 		c.unshare(v, n)

@@ -19,6 +19,7 @@ type call struct {
 	client   uint64 // Request.Client, if there is an Observer
 	random   *rand.Rand
 	meter
+	needs      int  // see ReadWithin
 	unfinished bool // see Unfinished
 	wasted     bool // a limit has stopped a command that had taken much memory: see free
 

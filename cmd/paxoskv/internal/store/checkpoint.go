@@ -13,9 +13,9 @@ import (
 
 // A checkpoint is a sequence of records, each prefixed with its length as a uvarint. The first
 // holds the clock, the latest version and, except in old checkpoints, the feature level. Then come
-// records for the primary, the settings, the clock's state, the subscribers, each script, each
-// evictable script from the oldest on, each waiter and key, and each database's deletion versions.
-// The last record is empty.
+// records for the primary, the settings, the clock's state, the subscribers, the board, each
+// script, each evictable script from the oldest on, each waiter and key, and each database's
+// deletion versions. The last record is empty.
 
 // loaders decode the output of a collection's save, by type. They copy the bytes that they keep.
 var loaders = map[string]func(d *decoder) value{
@@ -31,6 +31,7 @@ type frozen struct {
 	settings    Settings
 	clock       clockState
 	subscribers subscribers
+	board       Board
 	databases   [Databases]database
 	scripts     dict[*knownScript]
 	evictable   *btree.Map[uint64, string]
@@ -80,6 +81,7 @@ func (s *dataset) state() *frozen {
 	f := &frozen{now: s.now, changes: s.changes, level: s.level, scripts: s.scripts.known.copy()}
 	f.primary, f.settings, f.evictable = s.primary, s.settings, s.scripts.evictable.Copy()
 	f.clock, f.subscribers = s.clockState, s.subscribers.copy()
+	f.board = s.board
 	f.waiters.all, f.waiters.last = s.waiters.all.Copy(), s.waiters.last
 	for i, d := range s.databases {
 		f.databases[i].keys = d.keys
@@ -102,6 +104,7 @@ const (
 	recordEvictable   // from feature level 7 on
 	recordClock       // from feature level 10 on
 	recordSubscribers // likewise
+	recordPost        // from feature level 11 on
 )
 
 func (f *frozen) write(out io.Writer) error { return f.writeWith(out, (*keyTable).each) }
@@ -162,6 +165,7 @@ func (f *frozen) saveControl(w *encoder, flush func() bool) {
 		flush()
 	}
 	f.subscribers.save(w, flush)
+	f.board.save(w, flush)
 }
 
 func (f *frozen) saveScripts(w *encoder, flush func() bool) {
@@ -218,6 +222,7 @@ func (store *Store) Restore(in io.Reader) error {
 		return fmt.Errorf("read the store's checkpoint: %w", r.err)
 	}
 	s.notifyRestored(parked)
+	s.notifyPosted(true)
 	return nil
 }
 
@@ -238,6 +243,10 @@ func (s *dataset) load(d *decoder) {
 	}
 	if kind == recordSubscribers {
 		s.updateSubscribers(d)
+		return
+	}
+	if kind == recordPost {
+		s.board = s.board.with(d)
 		return
 	}
 	if kind == recordWaiter {

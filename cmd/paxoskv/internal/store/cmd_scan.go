@@ -2,8 +2,11 @@ package store
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 // scanOptions are the arguments of SCAN, HSCAN, SSCAN and ZSCAN.
@@ -59,13 +62,18 @@ func (o *scanOptions) parse(args [][]byte, hasKind bool) error {
 	return nil
 }
 
-// matches pays for an element, and reports whether it is to be returned.
+// matches pays for an element, and reports whether it is to be listed.
 func (o *scanOptions) matches(c *call, element string) bool {
+	return o.selects(c, element, argBytes)
+}
+
+// selects is matches for an element that takes bytes of memory besides its reply.
+func (o *scanOptions) selects(c *call, element string, bytes int) bool {
 	c.spend(visitSteps, 0)
 	if o.pattern != nil && !match(borrow(o.pattern), element, c) {
 		return false
 	}
-	c.spend(visitSteps, argBytes)
+	c.spend(visitSteps, bytes)
 	return true
 }
 
@@ -105,16 +113,24 @@ func scanKeys(c *call) (err error) {
 	return nil
 }
 
+// findKeys writes each match straight into the reply, and then puts their number before them.
 func findKeys(c *call) error {
-	var found []string
 	o := scanOptions{pattern: append([]byte{}, c.args[1]...)} // never nil
+	bytes := 0
+	if c.level < feature.LeanCosts && !c.reading {
+		bytes = argBytes
+	}
+	start, found := len(c.out.Buffer), 0
 	c.databases[c.database].keys.each(func(s slot) bool {
-		if o.matches(c, s.key()) && c.alive(s) {
-			found = append(found, s.key())
+		if o.selects(c, s.key(), bytes) && c.alive(s) {
+			c.out.Text(s.key())
+			found++
 		}
 		return true
 	})
-	c.out.texts(found)
+	var header Replies
+	header.Array(found)
+	c.out.Buffer = slices.Insert(c.out.Buffer, start, header.Buffer...)
 	return nil
 }
 

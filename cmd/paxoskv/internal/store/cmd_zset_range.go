@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"strings"
+
+	"wirepaxos/cmd/paxoskv/internal/feature"
 )
 
 // order selects a range by rank, score or member.
@@ -238,8 +240,12 @@ func removeRange(c *call) error {
 	if z != nil {
 		from, to = between(z)
 		c.payForRemoval(z, to-from)
+		bytes := 0
+		if c.level < feature.LeanCosts {
+			bytes = 16
+		}
 		z.visit(from, to, false, func(s scored) bool {
-			c.spend(len(s.member), 16)
+			c.spend(len(s.member), bytes)
 			return true
 		})
 		if from == to {

@@ -24,6 +24,8 @@ func (s *dataset) control() bool {
 		s.takeReading(&d)
 	case string(name) == subscribersCommand && s.level >= feature.Subscribers:
 		s.updateSubscribers(&d)
+	case string(name) == postCommand && s.level >= feature.Board:
+		s.post(&d)
 	default:
 		return false
 	}

@@ -31,7 +31,8 @@
 // Commands are grouped by data type: cmd_strings.go, cmd_hashes.go, and so on. Keyspace
 // notifications (events.go) and cache invalidations (observe.go) are derived from a command's
 // changes. Servers also use the log for control messages (note.go, control.go), to choose
-// Sentinel's master (primary.go), and to count their subscribers (subscribers.go).
+// Sentinel's master (primary.go), to count their subscribers (subscribers.go), and to keep values
+// for each other (board.go).
 //
 // # Keys
 //

@@ -91,6 +91,10 @@ func (s *dataset) expire() {
 	}
 	s.waiters.spent = work{}
 	if s.waiters.due { // consumers of a stream that has expired
+		// The last request may be a read of this replica, and after a restore there is none.
+		if s.level >= feature.SizedWaiters || s.granted == (grant{}) {
+			s.granted = s.fullGrant()
+		}
 		s.serveWaiters(0)
 	}
 }

@@ -22,6 +22,13 @@ const (
 
 func sized(maxMemory uint64) int { return int(min(max(maxMemory, minSized), maxSized)) }
 
+// MaxSubscriptionBytes returns how much memory the topics of all replicas may take: see TopicBytes.
+// The servers keep to it. maxMemory is not 0.
+func MaxSubscriptionBytes(maxMemory uint64) int { return sized(maxMemory) / 6 }
+
+// maxWaiterBytes returns how much memory the blocked commands may take without their replies.
+func maxWaiterBytes(maxMemory uint64) int { return sized(maxMemory) / 16 }
+
 // MemoryBudget returns the most memory that a command, script or transaction may be charged for in
 // a store that holds used bytes. maxMemory is not 0.
 //
@@ -49,11 +56,12 @@ type grant struct {
 	maxBytes int // bounds the bytes with any allowance
 	maxCode  int // of compiled scripts in the cache
 	maxData  int // see MaxDataBytes; 0: none
+	parked   int // see maxParked
 }
 
 // fitBudget sets the budget for the current request.
 func (s *dataset) fitBudget() {
-	s.granted = grant{work: s.budget, maxBytes: math.MaxInt, maxCode: s.budget.bytes}
+	s.granted = s.fullGrant()
 	maxMemory := s.settings.MaxMemory(s.request.MaxMemory)
 	if maxMemory == 0 || s.level < feature.SizedBudget {
 		return
@@ -62,6 +70,15 @@ func (s *dataset) fitBudget() {
 	s.granted.maxCode = min(s.budget.bytes, sized(maxMemory)/4)
 	s.granted.maxData = MaxDataBytes(maxMemory)
 	s.granted.bytes = min(s.budget.bytes, s.granted.maxBytes)
+	if s.level >= feature.SizedWaiters {
+		s.granted.parked = min(s.maxParked, maxWaiterBytes(maxMemory))
+	}
+}
+
+// fullGrant returns the budget without maxmemory.
+func (s *dataset) fullGrant() grant {
+	return grant{work: s.budget, maxBytes: math.MaxInt, maxCode: s.budget.bytes,
+		parked: s.maxParked}
 }
 
 func (g *grant) isSized() bool { return g.maxData != 0 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/internal/feature"
+	"wirepaxos/cmd/paxoskv/internal/garbage"
 	"wirepaxos/paxos/replica"
 )
 
@@ -32,6 +33,8 @@ type Store struct {
 	// Registered, if not nil, is called after each SubscriberUpdate that has had an effect, and for
 	// each replica in a checkpoint that is restored.
 	Registered func(node uint16, now Registration)
+	// Posted, if not nil, is called after each Post, and at the end of Restore.
+	Posted func(now Board, isRestored bool)
 	// Restoring, if not nil, is called at the start of Restore.
 	Restoring func()
 	// Applied is called at the end of Apply and Expire. It may be nil.
@@ -62,6 +65,7 @@ type dataset struct {
 	settings      Settings
 	clockState    clockState
 	subscribers   subscribers
+	board         Board
 	now           time.Duration // the store's clock, as of the last request: see clock.go
 	level         uint32        // feature level of the last request
 	changes       uint64        // the latest version
@@ -84,6 +88,8 @@ type dataset struct {
 	nested     nestedTransaction // of the current burst
 	views      [4]view           // for the current command
 	undo       undo
+	pacer      garbage.Pacer
+	readLimit  int    // see ReadWithin; 0: none
 	warmed     uint64 // sink for keyTable.warm
 	recordings uint64 // see undo.number; not replicated
 }
@@ -112,6 +118,7 @@ func newDataset() *dataset {
 func (s *dataset) clear() {
 	s.frozenVersion, s.waiters = 0, newWaiters()
 	s.subscribers = newSubscribers()
+	s.board = nil
 	for i := range s.databases {
 		s.databases[i] = newDatabase()
 	}
@@ -124,6 +131,15 @@ func (store *Store) Bytes() int {
 	s := datasetOf(store)
 	bytes, saving := s.keyBytes()
 	return s.scripts.bytes + countedAt(s.level, bytes, saving)
+}
+
+// ClientBytes returns about how much memory the subscriptions and the blocked commands of all
+// replicas take. Bytes does not count them.
+//
+//go:noinline
+func (store *Store) ClientBytes() (subscriptions, blocked int) {
+	s := datasetOf(store)
+	return s.subscribers.bytes, s.waiters.bytes
 }
 
 func (s *dataset) keyBytes() (bytes, saving int) {
@@ -181,6 +197,24 @@ func (store *Store) Read(r *Request) (result []byte, ok bool) {
 	s := datasetOf(store)
 	result, ok = s.read(s.newResult(), r)
 	return s.result(result), ok
+}
+
+// ReadWithin is Read for a caller that has only so many bytes of memory for it. If a command needs
+// more, ReadWithin stops before it takes them. It then returns no result, but at least how many it
+// needs.
+//
+//go:noinline
+func (store *Store) ReadWithin(r *Request, bytes int) (result []byte, ok bool, needs int) {
+	s := datasetOf(store)
+	s.readLimit = bytes
+	counts := s.Counts
+	result, ok = store.Read(r)
+	s.readLimit = 0
+	if needs = s.call.needs; needs > 0 {
+		s.Counts = counts
+		return nil, true, needs
+	}
+	return result, ok, 0
 }
 
 // read appends the replies to a buffer.

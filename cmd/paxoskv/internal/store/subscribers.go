@@ -28,6 +28,10 @@ type Topic struct {
 	Name string
 }
 
+// TopicBytes returns the memory that every store needs for one replica's topic with a name of that
+// length.
+func TopicBytes(length int) int { return length + length/8 + 96 }
+
 // TopicCount is how many clients of one replica subscribe to a topic.
 type TopicCount struct {
 	Topic
@@ -107,6 +111,7 @@ type subscribers struct {
 	all      *btree.BTreeG[subscription]
 	nodes    map[uint16]Registration
 	patterns [MaxIndexedPrefix + 1]int // how many have a literal prefix of each length
+	bytes    int                       // see TopicBytes
 }
 
 func newSubscribers() subscribers {
@@ -114,7 +119,10 @@ func newSubscribers() subscribers {
 }
 
 func (t *subscribers) copy() subscribers {
-	return subscribers{all: t.all.Copy(), nodes: maps.Clone(t.nodes), patterns: t.patterns}
+	copied := *t
+	copied.all = t.all.Copy()
+	copied.nodes = maps.Clone(t.nodes)
+	return copied
 }
 
 // updateSubscribers applies a SubscriberUpdate, from the log or from a checkpoint.
@@ -155,6 +163,7 @@ func (t *subscribers) set(node uint16, c TopicCount) (added int) {
 		t.all.Set(one)
 		added++
 	}
+	t.bytes += added * TopicBytes(len(c.Name))
 	if c.Kind == ToPattern {
 		t.patterns[one.prefix] += added
 	}

@@ -1,0 +1,106 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"wirepaxos/cmd/paxoskv/internal/store"
+)
+
+// Together these clients exceed the account many times. They wait, and none is closed.
+func TestLongCommandsAndRepliesTakeTurns(t *testing.T) {
+	all := startRising(t, 0, withLimits(t, "maxmemory-clients", "12mb"))
+	value := strings.Repeat("x", 1e6)
+	set := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s", len(value), value)
+	var running sync.WaitGroup
+	for range 30 {
+		c := all.dial(0)
+		running.Go(func() { c.check("SET", c.do(set), "+OK") })
+	}
+	running.Wait()
+	b := &all.servers[0].buffers
+	all.await(func() bool { return b.input.Load() <= 30*defaultBuffer })
+	if n := all.servers[0].stats.evicted[overTotal].Load(); n != 0 {
+		t.Errorf("%d clients were closed", n)
+	}
+
+	var hog claim
+	b.replies.force(&hog, 12<<20)
+	reader := all.dial(0)
+	reader.send("GET k")
+	all.await(func() bool {
+		b.replies.mu.Lock()
+		defer b.replies.mu.Unlock()
+		return len(b.replies.claims) == 2 && b.replies.claims[1].wanted > 1e6
+	})
+	all.dial(0).expect("GETRANGE k 0 2 => $3 xxx")
+	b.replies.release(&hog)
+	reader.expectReply("$1000000 xxx…")
+}
+
+func TestSubscriptionsOfAllReplicasHaveAShare(t *testing.T) {
+	const maxMemory = 90 << 20
+	all := startRising(t, 0, func(c *Config) { c.MaxMemory = maxMemory })
+	name := func(i int) string { return fmt.Sprint(i, strings.Repeat("x", 60_000)) }
+	clients, taken := []*client{all.dial(0), all.dial(1), all.dial(2)}, 0
+	for ; taken < 1000 && clients[taken%3].do("SUBSCRIBE " + name(taken))[0] == '*'; taken++ {
+	}
+	share := store.MaxSubscriptionBytes(maxMemory)
+	if bytes := taken * store.TopicBytes(60_000); bytes > share || bytes < share*9/10 {
+		t.Errorf("%d subscriptions have %d bytes of %d", taken, bytes, share)
+	}
+	for _, s := range all.servers {
+		all.await(func() bool { return s.buffers.replicated.Load() > int64(share)*9/10 })
+	}
+	all.dial(0).expect("SUBSCRIBE " + name(-1) + " => -OOM…\nSUBSCRIBE " + name(0) + " => *3…")
+	clients[1].Close()
+	all.await(func() bool { return clients[0].do("SUBSCRIBE " + name(-1))[0] == '*' })
+}
+
+func TestQuitUnsubscribesBeforeItsReply(t *testing.T) {
+	all := startRising(t, 0, nil)
+	publisher := all.dial(1)
+	for range 50 {
+		all.dial(0).expect("SUBSCRIBE news => *3…\nQUIT => +OK")
+		publisher.expect("PUBLISH news x => :0")
+	}
+}
+
+func TestAccountFollowsTheSpareMemory(t *testing.T) {
+	var a account
+	a.input.Store(300)
+	for _, c := range []struct {
+		spare   int64
+		follows bool
+		want    int64
+	}{{5000, true, 1000}, {200, true, 500}, {-5000, true, 250}, {-5000, false, 1000}} {
+		a.afford(c.spare)
+		a.fit(1000, c.follows)
+		if got := a.limit.Load(); got != c.want {
+			t.Errorf("%+v: the limit is %d", c, got)
+		}
+	}
+}
+
+func TestDefaultMaxMemoryIsThatOfTheSmallestReplica(t *testing.T) {
+	all := startRising(t, 0, func(c *Config) {
+		c.MaxMemory = AutoMemory
+		c.Sharers = int(c.Node) * 8
+	})
+	want := ProcessMemory() / 24 / 3 >> 20 << 20
+	for i := range all.servers {
+		c := all.dial(i)
+		all.await(func() bool { return c.info()["maxmemory"] == want })
+	}
+	first := all.servers[0]
+	all.stop(2)
+	if err := first.postSizeOf(9, 1<<20); err != nil { // no member has that id
+		t.Fatal(err)
+	}
+	all.await(func() bool { return len(first.postedSizes()) == 3 })
+	if got := first.postedSizes()[3]; got != uint64(want) {
+		t.Errorf("the member that is down counts with %d, want %d", got, want)
+	}
+}

@@ -1,0 +1,148 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"wirepaxos/cmd/paxoskv/internal/store"
+	"wirepaxos/paxos/replica"
+)
+
+// access is the consistency that a request needs.
+type access int
+
+const (
+	writes     access = iota // through the log
+	reads                    // linearizable
+	staleReads               // from the local state
+)
+
+// errDown says that a request was not applied, and why.
+type errDown struct{ why error }
+
+func (e errDown) Error() string {
+	if e.why == errLoading {
+		return "LOADING Redis is loading the dataset in memory" // some clients compare all of it
+	}
+	// The node's advice names the other program, which does not find a store's control socket.
+	return "CLUSTERDOWN " + strings.ReplaceAll(e.why.Error(), "wirepaxos admin", "paxoskv admin")
+}
+
+// encodings pools buffers for encoded requests.
+var encodings = sync.Pool{New: func() any { return new([]byte) }}
+
+// write runs a request through the log. The error is errDown if it was not applied, or
+// replica.ErrUnknown.
+func (s *Server) write(r *store.Request) (store.Result, error) { return s.writeIn(new(claim), r) }
+
+// writeIn is write for a caller that has a claim, with which a long request waits for its turn.
+func (s *Server) writeIn(long *claim, r *store.Request) (store.Result, error) {
+	ctx := s.quorum.state.Load()
+	if s.clock.debt.isOwed() {
+		if err := s.awaitCatchUp(ctx); err != nil {
+			return store.Result{}, errDown{err}
+		}
+		if r.Wall != 0 {
+			r.Wall = s.wallTime(time.Now())
+		}
+	}
+	if size := requestSize(r); size > defaultBuffer {
+		defer s.buffers.log.release(long)
+		if !s.buffers.log.take(ctx, long, size) {
+			return store.Result{}, errDown{cmp.Or(context.Cause(ctx), net.ErrClosed)}
+		}
+	}
+	if ctx.Err() != nil {
+		return store.Result{}, errDown{context.Cause(ctx)}
+	}
+	encoded := encodings.Get().(*[]byte)
+	*encoded = r.Append((*encoded)[:0])
+	result, err := s.replica.Submit(ctx, *encoded)
+	if cap(*encoded) <= maxPooled {
+		encodings.Put(encoded)
+	}
+	if err := s.clientError(ctx, err); err != nil {
+		return store.Result{}, err
+	}
+	return store.ResultOf(result), nil
+}
+
+// requestSize returns about how many bytes a request has in the log.
+func requestSize(r *store.Request) (bytes int) {
+	for _, args := range r.Commands {
+		for _, arg := range args {
+			bytes += len(arg) + 1
+		}
+	}
+	return bytes
+}
+
+// query runs a read-only request, through the log only if it must. Its errors are those of write.
+//
+// Only a read itself shows how much memory it takes. So while the replies of others fill their
+// share, it runs within its claim. If that is too small, it runs again in its turn.
+func (c *conn) query(r *store.Request, how access) (store.Result, error) {
+	s, long := c.server, &c.longReply
+	var result []byte
+	var isCurrent bool
+	var needs int // bytes
+	replies := &s.buffers.replies
+	run := func() {
+		if replies.isFull.Load() {
+			result, isCurrent, needs = s.Store.ReadWithin(r, needs+maxBurst)
+		} else {
+			result, isCurrent = s.Store.Read(r)
+			needs = 0
+		}
+		if len(result) > maxBurst {
+			replies.force(long, cap(result))
+		}
+	}
+	for {
+		if how == staleReads && s.mayReadStale() {
+			s.replica.Peek(run)
+			isCurrent = true
+		} else if err := s.read(run); err != nil {
+			return store.Result{}, err
+		}
+		switch {
+		case !isCurrent:
+			replies.release(long)
+			return s.writeIn(&c.longRequest, r)
+		case needs == 0:
+			return store.ResultOf(result), nil
+		}
+		needs += needs / 2 // it may have stopped at the first of many elements
+		if !replies.take(s.ended, long, needs) {
+			return store.Result{}, errDown{net.ErrClosed}
+		}
+	}
+}
+
+// read runs fn as a linearizable read.
+func (s *Server) read(fn func()) error {
+	ctx := s.quorum.state.Load()
+	if ctx.Err() != nil {
+		return errDown{context.Cause(ctx)}
+	}
+	return s.clientError(ctx, s.replica.Read(ctx, fn))
+}
+
+// clientError translates the replica's error for the client, and counts successes.
+func (s *Server) clientError(ctx context.Context, err error) error {
+	switch {
+	case err == nil:
+		s.quorum.answered.Add(1)
+	case errors.Is(err, replica.ErrNotApplied):
+		if why := context.Cause(ctx); why != nil {
+			err = why
+		}
+		return errDown{err}
+	}
+	return err
+}
