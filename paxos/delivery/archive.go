@@ -46,6 +46,7 @@ type archive struct {
 	stale     []span     // may have values that the log has dropped; the next save removes them
 	givingWay bool       // the last checkpoint has found the disk full
 
+	cutAt   atomic.Pointer[uint64] // the lowest cut that files does not reflect yet; nil: none
 	failure atomic.Pointer[string] // why the last save has failed
 }
 
@@ -107,15 +108,20 @@ func (a *archive) load(s span) error {
 	return a.writer.load(bufio.NewReader(file))
 }
 
-// cut says that the values from a position on may change. It waits for a save.
+// cut says that the values from a position on are about to change. It runs on the loop, so it
+// leaves the files to the next save, or to the one that runs.
 func (a *archive) cut(position uint64) {
 	if a == nil {
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.retire(func(s span) bool { return s.until > position })
+	for done := false; !done; {
+		before := a.cutAt.Load()
+		done = (before != nil && *before <= position) || a.cutAt.CompareAndSwap(before, &position)
+	}
 }
+
+// errCut ends a save that may have copied values from before and after a cut.
+var errCut = errors.New("the log was cut")
 
 func (a *archive) retire(isStale func(span) bool) {
 	a.files = slices.DeleteFunc(a.files, func(s span) bool {
@@ -153,6 +159,15 @@ func (a *archive) save() {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	for a.trySave() == errCut {
+	}
+}
+
+// trySave is one attempt of save. The caller holds mu.
+func (a *archive) trySave() error {
+	if position := a.cutAt.Swap(nil); position != nil {
+		a.retire(func(s span) bool { return s.until > *position })
+	}
 	var next span
 	var oldest uint64
 	var held int64
@@ -162,19 +177,23 @@ func (a *archive) save() {
 		held = l.bytesBetween(oldest, next.until)
 	}
 	if a.givingWay || a.writer.look(plan) != nil {
-		return
+		return nil
 	}
 	err := a.checkSpace(held)
 	if err == nil && next.from < next.until {
 		err = a.write(next)
 	}
+	if errors.Is(err, errCut) {
+		return errCut
+	}
 	if err != nil {
 		a.giveUp(err)
-		return
+		return err
 	}
 	a.failure.Store(nil)
 	a.retire(func(s span) bool { return s.until <= oldest })
 	a.removeStale()
+	return nil
 }
 
 // firstToWrite returns where the next file begins. It takes in the last files while they are not
@@ -209,7 +228,11 @@ func (a *archive) checkSpace(held int64) error {
 
 func (a *archive) write(next span) error {
 	err := a.State.Replace(next.ending(), func(w io.Writer) error {
-		return a.writer.export(w, next.from, next.until)
+		err := a.writer.export(w, next.from, next.until)
+		if a.cutAt.Load() != nil {
+			return errCut
+		}
+		return err
 	})
 	if err != nil {
 		return err

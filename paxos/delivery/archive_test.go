@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -178,6 +179,21 @@ func (a *archived) restore(between func()) {
 	a.Restore(&a.runs, 5)
 	a.emit(5, 10)
 	a.EndReplay(&a.runs, 10)
+}
+
+// The loop cuts the log during a save. It must not wait, and the save must not keep what was cut.
+func TestCutDuringASave(t *testing.T) {
+	a := newArchived(t)
+	a.emit(0, 20)
+	cut := sync.OnceFunc(func() { a.writer.rewind(10) })
+	a.writer.archive.Free = func() (int64, error) {
+		cut()
+		return a.free, nil
+	}
+	a.writer.archive.save()
+	if files := a.writer.archive.files; len(files) != 1 || files[0] != (span{0, 10}) {
+		t.Errorf("the archive has %v", files)
+	}
 }
 
 func TestLostEventsAreNotServed(t *testing.T) {
