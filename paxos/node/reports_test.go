@@ -321,3 +321,26 @@ func TestReportsDoNotAllocate(t *testing.T) {
 		t.Errorf("%v allocations", allocs)
 	}
 }
+
+// clockListener is a service that notes the clocks that it hears.
+type clockListener struct {
+	stubService
+	heard map[paxos.NodeID]paxos.Time
+}
+
+func (l clockListener) HearClock(_ paxos.Time, from paxos.NodeID, showed paxos.Time) {
+	l.heard[from] = showed
+}
+
+func TestReportsCarryTheWallClock(t *testing.T) {
+	o := newOutage(t, 1, true)
+	o.first.node.reports.wallClock = func() paxos.Time { return 42 }
+	l := clockListener{heard: map[paxos.NodeID]paxos.Time{}}
+	n := o.leader.node
+	n.roles.learners[0].service = l
+	o.Run(600)
+	n.roles.learners[0].service = nil
+	if len(l.heard) != 1 || l.heard[o.first.node.here.Least()] != 42 {
+		t.Errorf("the service has heard %v", l.heard)
+	}
+}
