@@ -171,6 +171,21 @@ func PinnedIn(folder string) (index int, stale bool) {
 	return int(info.XDP().Ifindex), false
 }
 
+// PinFolders returns the directories below root that pin a program. They need not be the PinFolder
+// of its interface: a program stays attached when the interface moves to another network namespace.
+func PinFolders(root string, program uint32) []string {
+	folders, _ := filepath.Glob(filepath.Join(root, "net*_if*"))
+	return slices.DeleteFunc(folders, func(folder string) bool {
+		kept, err := link.LoadPinnedLink(filepath.Join(folder, pinLink), nil)
+		if err != nil {
+			return true
+		}
+		defer kept.Close()
+		info, err := kept.Info()
+		return err != nil || uint32(info.Program) != program
+	})
+}
+
 // Unpin removes the pins in folder, and folder. The kernel detaches the program when no process
 // uses it.
 func Unpin(folder string) error { return removePins(folder) }

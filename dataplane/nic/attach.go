@@ -3,7 +3,6 @@ package nic
 import (
 	"errors"
 	"fmt"
-	"os"
 	"os/user"
 	"strconv"
 	"time"
@@ -138,21 +137,23 @@ func Detach(o Options, name string) error {
 	}
 	index := link.Attrs().Index
 	detach := func() error {
-		folder := o.pins(index)
-		_, err := os.Stat(folder)
-		pinned := !errors.Is(err, os.ErrNotExist)
-		if pinned {
-			o.Logf("%s: remove the pins in %s", name, folder)
-		} else {
+		folders := o.pinsOf(index)
+		if len(folders) == 0 {
 			o.Logf("%s: nothing is pinned", name)
+		}
+		for _, folder := range folders {
+			o.Logf("%s: remove the pins in %s", name, folder)
+			if o.DryRun {
+				continue
+			}
+			if err := afxdp.Unpin(folder); err != nil {
+				return err
+			}
 		}
 		if o.DryRun {
 			return nil
 		}
-		if err := afxdp.Unpin(folder); err != nil {
-			return err
-		}
-		if err := o.cleanPins(); err != nil || !pinned {
+		if err := o.cleanPins(); err != nil || len(folders) == 0 {
 			return err
 		}
 		return o.reportRemaining(name, index)

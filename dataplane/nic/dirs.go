@@ -37,6 +37,21 @@ type Options struct {
 // pins returns the directory of an interface's pins.
 func (d Dirs) pins(index int) string { return afxdp.PinFolder(d.Pins, index) }
 
+// pinsOf returns the directories that have pins of an interface, also those from a network
+// namespace that it has left. It leaves out the pins of an interface that had its index before.
+func (d Dirs) pinsOf(index int) (folders []string) {
+	own := d.pins(index)
+	if on, _ := afxdp.ProgramOn(index, own); on != nil {
+		folders = afxdp.PinFolders(d.Pins, on.ID)
+	}
+	_, err := os.Stat(own)
+	pinned, _ := afxdp.PinnedIn(own) // 0: the pins keep no program, or cannot be opened
+	if pinned == 0 && !errors.Is(err, os.ErrNotExist) {
+		folders = append(folders, own)
+	}
+	return folders
+}
+
 // locked runs fn while no other process changes an interface with the same directories.
 func (d Dirs) locked(fn func() error) error {
 	if err := os.MkdirAll(d.Undo, 0o755); err != nil {

@@ -242,3 +242,21 @@ func TestUnreadableTableIsNoMissingTable(t *testing.T) {
 		t.Errorf("%v, %v", table, err)
 	}
 }
+
+// mlx5 hashes both directions of a flow alike. No table changes that, and none turns it on.
+func TestTablesKeepTheHash(t *testing.T) {
+	for _, symmetric := range []bool{true, false} {
+		f := &fake{driver: "mlx5_core", symmetric: symmetric}
+		models[f.driver](f)
+		before := slices.Clone(f.table)
+		w := newTrial(t, f)
+		must(t, w.tune(&Tuning{LoopQueue: new(uint32(0))}))
+		if slices.Equal(f.table, before) || f.symmetric != symmetric {
+			t.Errorf("tuned: symmetric %t, was %t; table %v", f.symmetric, symmetric, f.table)
+		}
+		must(t, w.restore())
+		if !slices.Equal(f.table, before) || f.tableIsUsers || f.symmetric != symmetric {
+			t.Errorf("restored: symmetric %t, was %t; table %v", f.symmetric, symmetric, f.table)
+		}
+	}
+}

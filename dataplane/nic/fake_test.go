@@ -51,6 +51,7 @@ type fake struct {
 	program      bool // it has an XDP program
 	otherSockets bool // the network namespace has them
 	tableIsUsers bool // IFF_RXFH_CONFIGURED
+	symmetric    bool // its RSS hash
 
 	// The quirks of real drivers (drivers_test.go).
 	needsKey  bool   // it gives its RSS table only with the hash key
@@ -223,7 +224,7 @@ func (f *fake) setAffinity(irq int, cores string) error {
 
 func (f *fake) request(b []byte) error {
 	switch command := binary.NativeEndian.Uint32(b); command {
-	case getRSS, setIndirect:
+	case getRSS, setRSS, setIndirect:
 		return f.indirection(command, b)
 	}
 	var n rxnfc
@@ -242,6 +243,12 @@ func encode(b []byte, value any) error {
 	return err
 }
 
+// ETH_RSS_HASH_TOP and RXH_XFRM_SYM_OR_XOR, in their word of struct ethtool_rxfh.
+var (
+	toeplitz      = binary.NativeEndian.Uint32([]byte{1, 0, 0, 0})
+	symmetricHash = binary.NativeEndian.Uint32([]byte{0, 2, 0, 0})
+)
+
 func (f *fake) indirection(command uint32, b []byte) error {
 	words := make([]uint32, len(b)/4)
 	if _, err := binary.Decode(b, binary.NativeEndian, words); err != nil {
@@ -254,6 +261,10 @@ func (f *fake) indirection(command uint32, b []byte) error {
 		return errors.Join(f.readTable(words), encode(b, words))
 	}
 	cells := words[2:]
+	f.symmetric = command == setRSS && words[atHash] == symmetricHash
+	if command == setRSS {
+		cells = words[rssWords:][:words[atTableSize]]
+	}
 	if err := f.change(fmt.Sprint("indirection ", cells), true); err != nil {
 		return err
 	}
@@ -269,6 +280,10 @@ func (f *fake) readTable(words []uint32) error {
 	entries, key := words[atTableSize], words[atKeyBytes]
 	words[atTableSize] = uint32(len(f.table))
 	words[atKeyBytes] = keyBytes
+	words[atHash] = toeplitz
+	if f.symmetric {
+		words[atHash] |= symmetricHash
+	}
 	switch {
 	case entries == 0:
 		return nil

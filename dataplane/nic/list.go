@@ -173,8 +173,7 @@ func describe(l netlink.Link, d Dirs) Interface {
 		i.Pinned = true
 	} else if i.Program != nil && i.Program.Ours {
 		note(d.inHostMounts(func() error {
-			index, _ := afxdp.PinnedIn(d.pins(a.Index))
-			i.Pinned = index == a.Index
+			i.Pinned = len(afxdp.PinFolders(d.Pins, i.Program.ID)) > 0
 			return nil
 		}))
 	}

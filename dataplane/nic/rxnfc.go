@@ -22,6 +22,7 @@ const (
 	insertRule  = 0x32 // ETHTOOL_SRXCLSRLINS
 	setIndirect = 0x39 // ETHTOOL_SRXFHINDIR
 	getRSS      = 0x46 // ETHTOOL_GRSSH
+	setRSS      = 0x47 // ETHTOOL_SRSSH
 )
 
 // rxnfc is struct ethtool_rxnfc without rule_locs, the locations of rules, which follow it.
@@ -217,15 +218,22 @@ func askWords(d driver, words []uint32) error {
 const (
 	atTableSize = 2
 	atKeyBytes  = 3
+	atHash      = 4 // a byte for the function, and one for the transformation of its input
 	rssWords    = 6
 )
+
+// readRSSHead returns struct ethtool_rxfh without table and key.
+func readRSSHead(d driver) ([]uint32, error) {
+	head := make([]uint32, rssWords)
+	head[0] = getRSS
+	return head, askWords(d, head)
+}
 
 // readIndirection reads the RSS indirection table: the queue of each entry. It asks for the hash
 // key too, because ice answers EINVAL otherwise (ice_get_rss_key in ice_main.c).
 func readIndirection(d driver) ([]uint32, error) {
-	head := make([]uint32, rssWords)
-	head[0] = getRSS
-	if err := askWords(d, head); err != nil {
+	head, err := readRSSHead(d)
+	if err != nil {
 		return nil, err
 	}
 	entries, keyBytes := head[atTableSize], head[atKeyBytes]
@@ -246,6 +254,21 @@ func readIndirection(d driver) ([]uint32, error) {
 
 // writeIndirection replaces the table. An empty one restores the driver's default, after which the
 // number of queues can change again.
+//
+// The request for the table alone tells the driver to transform no input, which turns a symmetric
+// hash off (ethtool_set_rxfh_indir in net/ethtool/ioctl.c). mlx5 has such a hash by default.
 func writeIndirection(d driver, table []uint32) error {
-	return askWords(d, append([]uint32{setIndirect, uint32(len(table))}, table...))
+	head, err := readRSSHead(d)
+	if err != nil {
+		return err
+	}
+	transformation := head[atHash] & binary.NativeEndian.Uint32([]byte{0, 0xff, 0, 0})
+	if transformation == 0 {
+		return askWords(d, append([]uint32{setIndirect, uint32(len(table))}, table...))
+	}
+	request := make([]uint32, rssWords) // without a function and a key, both stay
+	request[0] = setRSS
+	request[atTableSize] = uint32(len(table))
+	request[atHash] = transformation
+	return askWords(d, append(request, table...))
 }
