@@ -19,8 +19,9 @@ import (
 )
 
 // github.com/asavie/xdp creates the socket, allocates and registers a UMEM in ordinary pages, sizes
-// and maps the rings, and binds. We use its FD, GetFrame and Close, but not its methods for the
-// rings. This file works around the following:
+// and maps the rings, and binds. It does all that in one call, so it serves only copy mode, where no
+// driver reads the fill ring (prefill.go). We use its FD, GetFrame and Close, but not its methods
+// for the rings. This file works around the following:
 //
 //   - Its bind flags are a package variable, so openLock allows one open at a time.
 //   - It creates the descriptor without close-on-exec. syscall.ForkLock keeps a child from being
@@ -32,7 +33,7 @@ import (
 
 var openLock sync.Mutex
 
-// bindOrdinary binds a socket whose UMEM lies in ordinary pages.
+// bindOrdinary binds a socket in copy mode whose UMEM lies in ordinary pages.
 func bindOrdinary(index int, c *Config, flags uint16) (*bound, error) {
 	openLock.Lock()
 	defer openLock.Unlock()
@@ -49,6 +50,7 @@ func bindOrdinary(index int, c *Config, flags uint16) (*bound, error) {
 		}
 		return nil, cmp.Or(refused, err)
 	}
+	rings.prefill(c)
 	return &bound{fd: xsk.FD(), umem: xsk.GetFrame(xdp.Desc{Len: uint32(c.Cells * c.CellSize)}),
 		rings: rings, free: xsk.Close}, nil
 }

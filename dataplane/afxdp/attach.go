@@ -48,12 +48,18 @@ func attachSteering(n *nic) (_ *steering, err error) {
 	return s, nil
 }
 
-// attachNative attaches the program to the driver. If the driver refuses it, perhaps for the MTU,
-// attachNative tries a multi-buffer program. Either program serves all processes on the interface:
+// attachXDP is link.AttachXDP. Tests replace it to simulate a NIC that splits headers.
+var attachXDP = link.AttachXDP
+
+// attachEither attaches the program, or else a multi-buffer program if that may help. A driver may
+// need one for its MTU. With tcp-data-split the kernel refuses all others with EBUSY, also in generic
+// mode (dev_xdp_install in net/core/dev.c). Either program serves all processes on the interface:
 // the kernel refuses an MTU that is too large for an attached single-buffer program.
-func (s *steering) attachNative(n *nic, options link.XDPOptions) (link.Link, error) {
-	l, refused := link.AttachXDP(options)
-	if refused == nil || isTaken(refused) || n.long || n.mtu <= standardMTU {
+func (s *steering) attachEither(n *nic, options link.XDPOptions) (link.Link, error) {
+	l, refused := attachXDP(options)
+	maySplit := errors.Is(refused, unix.EBUSY)
+	mayNotFit := options.Flags == link.XDPDriverMode && n.mtu > standardMTU && !isTaken(refused)
+	if refused == nil || n.long || !(maySplit || mayNotFit) {
 		return l, refused
 	}
 	prog, err := ebpf.NewProgram(s.programSpec(true))
@@ -62,11 +68,11 @@ func (s *steering) attachNative(n *nic, options link.XDPOptions) (link.Link, err
 	}
 	defer prog.Close()
 	options.Program = prog
-	l, err = link.AttachXDP(options)
-	if err != nil {
+	l, err = attachXDP(options)
+	if err != nil && !maySplit {
 		return nil, refused
 	}
-	return l, nil
+	return l, err
 }
 
 // attach attaches the program in native mode if that works with AF_XDP, else in generic mode.
@@ -77,7 +83,7 @@ func (s *steering) attach(n *nic, prog *ebpf.Program) (err error) {
 		if !quirk.PausesOffloads(n.driver) {
 			n.prepare()
 		}
-		s.link, err = s.attachNative(n, options)
+		s.link, err = s.attachEither(n, options)
 		if err == nil {
 			s.native = true
 			return nil
@@ -94,7 +100,7 @@ func (s *steering) attach(n *nic, prog *ebpf.Program) (err error) {
 		s.whyGeneric = joinNotes(s.whyGeneric, warning)
 		n.prepare()
 		options.Flags = link.XDPGenericMode
-		s.link, err = link.AttachXDP(options)
+		s.link, err = s.attachEither(n, options)
 	}
 	if errors.Is(err, unix.EEXIST) {
 		if upper := n.upperWithProgram(); upper != "" {
@@ -103,7 +109,7 @@ func (s *steering) attach(n *nic, prog *ebpf.Program) (err error) {
 		}
 	}
 	if isTaken(err) {
-		return errRaced
+		return n.whyTaken(prog, options.Flags, err)
 	}
 	if err != nil {
 		return fmt.Errorf("attach XDP program: %s; generic: %w", s.whyGeneric, err)
@@ -113,6 +119,20 @@ func (s *steering) attach(n *nic, prog *ebpf.Program) (err error) {
 
 // isTaken reports whether err says that the interface has a program already.
 func isTaken(err error) bool { return errors.Is(err, unix.EBUSY) || errors.Is(err, unix.EEXIST) }
+
+// whyTaken returns errRaced, unless the interface has been busy for long and has no program. Then
+// the kernel refuses every program, as while io_uring receives on a queue without a copy.
+func (n *nic) whyTaken(prog *ebpf.Program, mode link.XDPAttachFlags, refused error) error {
+	if !n.lastTry || !errors.Is(refused, unix.EBUSY) {
+		return errRaced
+	}
+	if id, _, err := n.attachedProgram(); err != nil || id != 0 {
+		return errRaced
+	}
+	return fault(ErrProgram, n.askWhy(prog, mode, unix.EBUSY), "%s has no program, and takes none: "+
+		"end programs that receive on it with io_uring or devmem, and run `ethtool -G %[1]s "+
+		"tcp-data-split auto`; or use another interface", n.name)
+}
 
 // upperWithProgram returns the name of an upper device, such as a VLAN or a bond, that has an XDP
 // program, or "".
@@ -135,15 +155,13 @@ func (n *nic) upperWithProgram() string {
 
 // whyNotNative returns why the driver refused a native program with an error, and what to do.
 func (n *nic) whyNotNative(prog *ebpf.Program, refused error) string {
-	cause := n.askWhy(prog, sys.KernelError(refused))
+	cause := n.askWhy(prog, link.XDPDriverMode, sys.KernelError(refused))
 	why := fmt.Sprintf("the driver refuses native XDP (%v)", cause)
 	if _, wordless := cause.(unix.Errno); wordless {
 		why += "; `dmesg` may say more"
 	}
-	limit := quirk.QueuesForXDP(n.driver, n.allQueues, n.features.Native())
-	if limit > 0 && n.queues > limit {
-		why += fmt.Sprintf("; it needs as many free queues as it uses, and uses %d of %d: run "+
-			"`wirepaxos nic tune %s --queues %d`", n.queues, n.allQueues, n.name, limit)
+	if short := n.channels.ForNativeXDP(n.driver, n.features.Native()); short != nil {
+		why += fmt.Sprintf("; it %s: run `%s`", short.Why, short.Command(n.name))
 	}
 	if n.mtu > standardMTU {
 		why += fmt.Sprintf("; its MTU is %d, and most drivers need packets that fit a page: "+
@@ -152,13 +170,12 @@ func (n *nic) whyNotNative(prog *ebpf.Program, refused error) string {
 	return why
 }
 
-// askWhy retries the native attach over netlink to get the driver's error message (extack), which
-// bpf_link creation does not return.
-func (n *nic) askWhy(prog *ebpf.Program, refused error) error {
-	err := setProgram(n.index, prog.FD(),
-		unix.XDP_FLAGS_DRV_MODE|unix.XDP_FLAGS_UPDATE_IF_NOEXIST, none)
-	if err == nil { // it worked this time, so the next process may get native mode
-		_ = setProgram(n.index, none, unix.XDP_FLAGS_DRV_MODE|unix.XDP_FLAGS_REPLACE, prog.FD())
+// askWhy retries an attach over netlink to get the kernel's error message (extack), which bpf_link
+// creation does not return.
+func (n *nic) askWhy(prog *ebpf.Program, mode link.XDPAttachFlags, refused error) error {
+	err := setProgram(n.index, prog.FD(), uint32(mode)|unix.XDP_FLAGS_UPDATE_IF_NOEXIST, none)
+	if err == nil { // it worked this time, so the next process may get that mode
+		_ = setProgram(n.index, none, uint32(mode)|unix.XDP_FLAGS_REPLACE, prog.FD())
 	}
 	if !errors.Is(err, refused) {
 		return refused

@@ -314,7 +314,10 @@ func (b *kickBackoff) due(now int64) bool {
 // kickSend makes the driver send what is in the TX ring: sendto(2) without a buffer. It never
 // blocks, so a raw system call is safe.
 //
-//   - EBUSY: a packet was dropped because the receiver is full, and the rest is still in the ring.
+//   - EBUSY in copy mode: a packet was dropped because the receiver is full, and the rest is still
+//     in the ring.
+//   - EBUSY in zero-copy mode: the driver was not woken, as idpf is not during any request of
+//     ethtool (idpf_xsk_wakeup). Nothing is lost, and the next Flush kicks again.
 //   - EAGAIN, ENOBUFS: try again later.
 //   - ENETDOWN, ENXIO: the interface is down or gone. The packets stay in the ring, and no further
 //     kick is made until the interface changes.
@@ -325,9 +328,18 @@ func (p *Port) kickSend() {
 	p.counters.TxSyscalls++
 	p.lastKick = kick(unix.SYS_SENDTO, p.fd)
 	if p.lastKick == unix.EBUSY {
-		p.counters.TxErrors++
+		p.kickRefused()
 	}
 	p.countWait()
+}
+
+// kickRefused handles a kick that has failed with EBUSY.
+func (p *Port) kickRefused() {
+	if p.zeroCopy {
+		p.backoff = kickBackoff{}
+	} else {
+		p.counters.TxErrors++
+	}
 }
 
 // reap returns the cells of completed packets to the pool.
@@ -359,9 +371,9 @@ func (p *Port) Free(frames []dataplane.Frame) {
 	}
 }
 
-// Arm prepares for poll(2): it sends what is queued, takes back completed cells, fills the fill
+// Arm prepares for a sleep: it sends what is queued, takes back completed cells, fills the fill
 // ring and wakes the driver if it sleeps. It returns false if packets are waiting to be received,
-// or need the loop to be sent over an interface that is up. poll(2) itself kicks the driver.
+// or need the loop to be sent over an interface that is up.
 func (p *Port) Arm() bool {
 	p.Flush()
 	p.reap()
@@ -375,11 +387,12 @@ func (p *Port) Arm() bool {
 
 // driverSends reports whether the driver will drain the TX ring without the loop. After a kick in
 // zero-copy mode it does so at its next interrupt, which may be coalesced for 100 µs or more. If
-// nothing has been completed for long, the loop stays awake, and so finds a stall soon.
+// nothing has been completed for long, the loop stays awake, and so finds a stall soon. So it does
+// for a driver that may miss the packets: Flush kicks it as soon as it asks for that.
 func (p *Port) driverSends() bool {
 	kicked := p.lastKick == 0 && p.stall.waits < waitsPerCheck
 	fits := p.outstanding() <= p.comp.mask // a driver stops at a full completion ring
-	return p.zeroCopy && !p.busyPoll && kicked && fits
+	return p.zeroCopy && !p.busyPoll && !p.missesPackets && kicked && fits
 }
 
 // cannotSend reports whether the interface is down, gone or without carrier. A kick does not report

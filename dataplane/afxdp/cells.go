@@ -51,6 +51,15 @@ func newCells(n, size, fillRing int) cells {
 	return c
 }
 
+// newCells returns the cells of a new UMEM.
+func (c *Config) newCells() cells {
+	all := newCells(c.Cells, c.CellSize, c.FillRing)
+	if c.long {
+		all.divide()
+	}
+	return all
+}
+
 // pop takes a cell from pool, which is c.pool or c.long and must not be empty.
 func (c *cells) pop(pool *[]uint32, state uint8) uint32 {
 	last := len(*pool) - 1
@@ -119,19 +128,29 @@ func (c *cells) owned(cell uint64) bool {
 	return cell < uint64(len(c.state)) && (c.state[cell] == empty || c.state[cell] == received)
 }
 
-// reclaim returns all cells to the pool that the caller does not own.
-func (c *cells) reclaim() {
-	c.pool, c.long, c.filled, c.incoming, c.outgoing = c.pool[:0], c.long[:0], 0, 0, 0
+// reclaim starts over with a new socket, whose fill ring has the cells of prefill. It returns all
+// other cells to the pool that the caller does not own.
+func (c *cells) reclaim(prefill []uint32) {
+	for i := range c.state {
+		if !c.owned(uint64(i)) {
+			c.state[i] = inPool
+		}
+	}
+	for _, cell := range prefill {
+		c.state[cell] = inKernel
+	}
+	c.pool, c.long = c.pool[:0], c.long[:0]
+	c.filled = len(prefill)
+	c.incoming = len(prefill)
+	c.outgoing = 0
 	for i := len(c.state) - 1; i >= 0; i-- {
 		switch {
 		case c.state[i] == received:
 			c.incoming++
 		case c.state[i] == empty:
 			c.outgoing++
-		case c.begins(uint32(i)) == uint32(i):
+		case c.state[i] == inPool && c.begins(uint32(i)) == uint32(i):
 			c.push(uint32(i))
-		default:
-			c.state[i] = inPool
 		}
 	}
 }

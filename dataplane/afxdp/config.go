@@ -30,8 +30,8 @@ const (
 )
 
 // Defaults for zero fields of Config. 4,096 small cells are 8 MiB, the usual limit on locked
-// memory. For a NIC with a large RX ring, Open increases Cells, FillRing and RxRing, if all three
-// are zero.
+// memory. For a NIC with large rings, Open increases Cells, FillRing and RxRing, if all three are
+// zero. It always makes CompletionRing as large as the TX ring of a NIC that may have zero-copy.
 const (
 	DefaultCells          = 4096
 	DefaultFillRing       = 2048
@@ -160,8 +160,9 @@ type Config struct {
 	// per packet. Otherwise TailBytes is ignored.
 	TailBytes int
 
-	memory []byte // an existing UMEM; nil: Open makes one
-	long   bool   // multi-buffer packets are enabled
+	memory  []byte   // an existing UMEM; nil: Open makes one
+	prefill []uint32 // cells for the fill ring of a new socket (prefill.go)
+	long    bool     // multi-buffer packets are enabled
 
 	unstableNAPI bool // the port has replaced its socket maxRebinds times in a row
 

@@ -16,8 +16,8 @@ import (
 // received nothing or cannot send, which costs one load.
 //
 // The UMEM stays: the new socket registers the same memory, so the caller's frames remain valid.
-// The loop takes back the cells that the old socket had. The descriptor keeps its number, for loops
-// that sleep on it.
+// The new socket receives into the cells of the old one, and the loop takes back those that were
+// being sent. The descriptor keeps its number, for loops that sleep on it.
 
 // handover passes rings from the watcher to the loop.
 type handover struct {
@@ -51,7 +51,7 @@ func (p *Port) takeOver() {
 // exchange swaps the rings, and all that belongs to them, with those of q.
 //
 // UMEM chunks in the old rings are reclaimed only when p gets a new socket. The old socket is
-// closed by then, so every chunk that the caller does not own is free.
+// closed by then, so every chunk is free that neither the caller nor the new socket has.
 func (p *Port) exchange(q *Port) {
 	p.fill, q.fill = q.fill, p.fill
 	p.comp, q.comp = q.comp, p.comp
@@ -62,28 +62,32 @@ func (p *Port) exchange(q *Port) {
 	p.credit, q.credit = q.credit, p.credit
 	p.listener, q.listener = q.listener, p.listener
 	p.busyPoll = q.busyPoll
+	p.missesPackets = q.missesPackets
 	p.stall.certain = q.stall.certain
 	p.txPending, p.gathered = false, gathered{}
 	p.stall.end()
 	p.stall.reported, p.stall.hasNAPI = false, false
-	if p.steering == nil {
-		return // the interface is gone
+	if p.steering == nil { // the interface is gone
+		q.prefill = p.cells.appendFilled(q.prefill)
+		return
 	}
 	q.info.Pages, q.info.Node = p.info.Pages, p.info.Node // the memory has not moved
 	p.info = q.info
 	p.polling = q.polling
 	p.base = driverCounters{rxDropped: p.counters.RxDropped}
-	p.cells.reclaim()
+	p.cells.reclaim(q.prefill)
 	p.reclaimTails()
 	p.refill()
 }
 
 // parked returns a port with placeholder rings of c's sizes, for use while the interface is gone.
-// Its RX ring is always empty and its TX ring always full.
+// Its RX ring is always empty and its TX ring always full. The loop leaves the prefill for the next
+// socket in it.
 func parked(c *Config) *Port {
 	size := uint32(c.TxRing)
 	return &Port{listener: -1, socket: socket{
-		fill: fillRing{ringMemory: ownRing(c.FillRing, 0), mask: uint32(c.FillRing - 1)},
+		prefill: make([]uint32, 0, c.FillRing),
+		fill:    fillRing{ringMemory: ownRing(c.FillRing, 0), mask: uint32(c.FillRing - 1)},
 		comp: completionRing{ringMemory: ownRing(c.CompletionRing, 0),
 			mask: uint32(c.CompletionRing - 1)},
 		rx: rxRing{ringMemory: ownRing(0, c.rxRingSize()), mask: uint32(c.rxRingSize() - 1)},

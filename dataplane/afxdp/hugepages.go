@@ -14,7 +14,7 @@ import (
 )
 
 // github.com/asavie/xdp allocates the UMEM itself, in ordinary pages. This file binds a socket over
-// existing memory: hugepages, or the UMEM of a port that is being reopened.
+// existing memory: hugepages, the pages of bindOwnPages, or the UMEM of a port that is reopened.
 
 // Values of Config.Hugepages. Port.Info says what the port got.
 const (
@@ -85,7 +85,7 @@ func bindOver(index int, memory []byte, c *Config, flags uint16) (*bound, error)
 	return b, nil
 }
 
-// bind registers the UMEM ("XDP_UMEM_REG setsockopt"), creates the rings and binds.
+// bind registers the UMEM ("XDP_UMEM_REG setsockopt"), creates the rings, fills and binds.
 func (b *bound) bind(index int, c *Config, flags uint16) error {
 	err := registerUMEM(b.fd, b.umem, c.CellSize)
 	switch {
@@ -97,12 +97,16 @@ func (b *bound) bind(index int, c *Config, flags uint16) error {
 	if err := b.rings.create(b.fd, c); err != nil {
 		return err
 	}
+	b.rings.prefill(c)
 	address := &unix.SockaddrXDP{Flags: flags, Ifindex: uint32(index), QueueID: uint32(c.Queue)}
-	if err := unix.Bind(b.fd, address); err != nil {
+	if err := bindSocket(b.fd, address); err != nil {
 		return fmt.Errorf("bind: %w", err)
 	}
 	return nil
 }
+
+// bindSocket is bind(2). Tests replace it to see what a driver sees.
+var bindSocket = unix.Bind
 
 // hugepagesDir is where the kernel reports hugepages of HugepageSize. Tests replace it.
 var hugepagesDir = fmt.Sprintf("/sys/kernel/mm/hugepages/hugepages-%dkB", HugepageSize>>10)

@@ -34,7 +34,7 @@ func (c *Config) layOut(n *nic, flags uint16) uint16 {
 func (c *Config) umemBytes() int { return c.Cells*c.CellSize + c.TailBytes }
 
 // bindOwnPages binds a socket over ordinary pages that it maps itself: asavie/xdp has no extra
-// UMEM space after the chunks.
+// UMEM space after the chunks, and cannot fill the fill ring before it binds.
 func bindOwnPages(index int, c *Config, flags uint16) (*bound, error) {
 	memory, err := unix.Mmap(-1, 0, c.umemBytes(), unix.PROT_READ|unix.PROT_WRITE,
 		unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)

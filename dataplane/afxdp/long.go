@@ -4,8 +4,6 @@ import (
 	"fmt"
 
 	"golang.org/x/sys/unix"
-
-	"wirepaxos/dataplane/header"
 )
 
 // A packet that does not fit one cell (UMEM chunk) spans several ("Multi-Buffer Support"). If
@@ -25,14 +23,15 @@ const LongSince = "6.6"
 // LongRoom returns the maximum payload of a multi-buffer port.
 func LongRoom() int { return Room(longParts * LargeCell) }
 
-// LongMTUBy is LargestMTUBy for multi-buffer packets. segments is the driver's limit on buffers per
-// packet (netdev.XDP).
+// LongMTUBy is LargestMTUBy for a port that carries multi-buffer packets if the MTU allows them.
+// segments is the driver's limit on buffers per packet (netdev.XDP). With too few, the port has
+// zero-copy only if it needs no multi-buffer packets.
 func LongMTUBy(step, segments int) int {
-	one := LargestMTUBy(LargeCell, step)
 	if segments < longParts {
-		return one
+		return min(LargestMTUBy(LargeCell, step), Room(LargeCell))
 	}
-	return longParts*(one+header.EthernetLen+header.TagLen) - header.EthernetLen - header.TagLen
+	buffer := rxBufferBytes(&Config{CellSize: LargeCell, long: true}, true, step)
+	return min(segments*buffer-mtuPadding, LongRoom())
 }
 
 // divide turns half of the cells into jumbo buffers, and reserves a quarter of those for each

@@ -3,6 +3,7 @@
 package afxdp
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -25,22 +26,23 @@ type nic struct {
 	queue     int // of the port
 	mtu       int
 	mac       net.HardwareAddr
-	queues    int    // queues that both receive and send
-	allQueues int    // how many of these it can have; 0: unknown
-	maxQueues int    // receive queues that the interface can ever have
-	carrier   bool   // the other end of the wire is up
-	pins      string // directory of the program's pins
-	long      bool   // multi-buffer is enabled, even if the MTU does not need it yet
+	queues    int          // queues that both receive and send
+	channels  quirk.Queues // zero: unknown
+	maxQueues int          // receive queues that the interface can ever have
+	carrier   bool         // the other end of the wire is up
+	pins      string       // directory of the program's pins
+	long      bool         // multi-buffer is enabled, even if the MTU does not need it yet
 
+	lastTry      bool              // openSteering gives up if this attach fails
 	beforeAttach func(name string) // Config.BeforeAttach
 
 	// Set by readDriver. Unreported values are zero.
 	driver        string
 	features      netdev.Features
-	hasFeatures   bool     // the features are known
-	segments      int      // buffers that the driver takes for a zero-copy packet
-	rxStep        int      // netdev.Sysfs.RxStep; 0: 1
-	rxRing        int      // descriptors of the NIC's RX ring, if it may have zero-copy
+	hasFeatures   bool // the features are known
+	segments      int  // buffers that the driver takes for a zero-copy packet
+	rxStep        int  // netdev.Sysfs.RxStep; 0: 1
+	rings         nicRings
 	virtioMissing []string // QEMU options that virtio is missing for zero-copy
 	zeroCopyBug   string   // quirk.ZeroCopyBug
 	numaNode      int      // of the device, or anyNode
@@ -63,7 +65,8 @@ func lookNIC(name string, queue int) (*nic, *Error) {
 	}
 	n := &nic{name: name, index: a.Index, queue: queue, mtu: a.MTU, mac: a.HardwareAddr,
 		carrier: hasCarrier(link)}
-	n.queues, n.allQueues = usableQueues(name, min(a.NumRxQueues, a.NumTxQueues))
+	n.channels = readChannels(name)
+	n.queues = cmp.Or(n.channels.Used, min(a.NumRxQueues, a.NumTxQueues), 1)
 	n.maxQueues = max(a.NumRxQueues, n.queues)
 	if queue >= n.queues {
 		return nil, fault(ErrNoQueue, nil,
@@ -76,15 +79,15 @@ func lookNIC(name string, queue int) (*nic, *Error) {
 // hasCarrier reports what the driver says. The kernel updates IFF_RUNNING later.
 func hasCarrier(l netlink.Link) bool { return l.Attrs().RawFlags&unix.IFF_LOWER_UP != 0 }
 
-// usableQueues returns the number of queues that both receive and send, and how many there can be.
-// If the driver does not report its channels, it is what the kernel allocated, and 0.
-func usableQueues(name string, allocated int) (now, all int) {
+// readChannels returns zero if the driver does not report its channels.
+func readChannels(name string) quirk.Queues {
 	c, err := ethtool.GetChannels(name)
 	if err != nil {
-		return max(allocated, 1), 0
+		return quirk.Queues{}
 	}
-	return max(int(c.CombinedCount+min(c.RxCount, c.TxCount)), 1),
-		int(c.MaxCombined + min(c.MaxRx, c.MaxTx))
+	return quirk.Queues{Used: max(int(c.CombinedCount+min(c.RxCount, c.TxCount)), 1),
+		All:    int(c.MaxCombined + min(c.MaxRx, c.MaxTx)),
+		UsedTx: int(c.CombinedCount + c.TxCount), AllTx: int(c.MaxTx)}
 }
 
 // Tests replace these to simulate another NIC.
@@ -92,17 +95,17 @@ var (
 	driverOf   = ethtool.DriverName
 	featuresOf = netdev.XDP
 	rxStepOf   = (*netdev.Sysfs).RxStep
-	rxRingOf   = readRxRing
+	ringsOf    = readRings
 	coalesceOf = ethtool.GetCoalesce
 )
 
-// readRxRing returns the size of the NIC's RX ring; 0 if it is unknown or there is no zero-copy.
-func readRxRing(n *nic) int {
+func readRings(n *nic) nicRings {
 	ring, err := ethtool.GetRing(n.name)
-	if err != nil || n.hasFeatures && !n.features.ZeroCopy() {
-		return 0
+	lacksZeroCopy := n.hasFeatures && !n.features.ZeroCopy()
+	if err != nil || lacksZeroCopy {
+		return nicRings{}
 	}
-	return int(ring.RxPending)
+	return nicRings{rx: int(ring.RxPending), tx: int(ring.TxPending)}
 }
 
 // readDriver reads what driver and device report about zero-copy and NUMA.
@@ -111,7 +114,7 @@ func (n *nic) readDriver() {
 	n.features, n.hasFeatures, n.segments = features, err == nil, segments
 	n.driver, _ = driverOf(n.name)
 	n.zeroCopyBug = quirk.ZeroCopyBug(n.driver)
-	n.rxRing = rxRingOf(n)
+	n.rings = ringsOf(n)
 	n.numaNode = anyNode
 	files, err := netdev.OpenSysfs(n.name, n.index)
 	if err != nil {

@@ -48,7 +48,8 @@ type Port struct {
 	tails     tails
 	slow      slowPath
 
-	kicksByPoll bool // see kickReceive
+	kicksByPoll   bool // see kickReceive
+	missesPackets bool // quirk.MissesPackets
 
 	credit     credit
 	maxBacklog int // cells that may wait in the RX ring
@@ -152,10 +153,8 @@ func open(config Config) (*Port, *Error) {
 	}
 	p.socket = *s
 	if c.memory == nil {
-		p.cells = newCells(c.Cells, c.CellSize, c.FillRing)
-		if c.long {
-			p.cells.divide()
-		}
+		p.cells = c.newCells()
+		p.cells.reclaim(p.prefill)
 	}
 	if err := p.start(n, &c, joinNotes(refused, note, tooSmall)); err != nil {
 		_ = p.Close() // keep the original error
@@ -238,8 +237,7 @@ func (p *Port) addPeer(peer int, a *PeerAddr) (err error) {
 	return nil
 }
 
-// start fills the fill ring, enables redirection to the socket and sets Info. note, if not empty,
-// explains the mode.
+// start enables redirection to the socket and sets Info. note, if not empty, explains the mode.
 func (p *Port) start(n *nic, c *Config, note string) *Error {
 	var refused *Error
 	p.listener, refused = listen(n, c.Listen)
@@ -249,7 +247,7 @@ func (p *Port) start(n *nic, c *Config, note string) *Error {
 	p.polling = p.startPolling(n, c)
 	notes := []string{note}
 	p.watchStalls(c)
-	p.refill()
+	p.missesPackets = quirk.MissesPackets(n.driver)
 	refused = p.startCredit(n, c)
 	if refused != nil {
 		return refused

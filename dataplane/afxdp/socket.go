@@ -27,9 +27,10 @@ type socket struct {
 	comp       completionRing
 	rx         rxRing
 	tx         txRing
-	zeroCopy   bool // as XDP_OPTIONS reports it
-	wantedNode int  // requested NUMA node of the UMEM
-	node       int  // actual NUMA node
+	prefill    []uint32 // the cells that the fill ring began with
+	zeroCopy   bool     // as XDP_OPTIONS reports it
+	wantedNode int      // requested NUMA node of the UMEM
+	node       int      // actual NUMA node
 }
 
 // probeAFXDP returns the layout of the rings, or why this process cannot have AF_XDP sockets.
@@ -71,6 +72,9 @@ func openSocket(n *nic, c *Config, flags uint16) (s *socket, refused *Error) {
 	if c.long {
 		flags |= unix.XDP_USE_SG
 	}
+	if c.memory == nil {
+		c.prefill = c.firstCells()
+	}
 	onNode(node, func() { s, refused = bindWithUMEM(n, c, flags) })
 	if refused != nil && c.memory == nil && c.TailBytes > 0 && refused.Kind != ErrQueueTaken {
 		c.TailBytes = 0 // retry without scatter-gather memory
@@ -94,7 +98,8 @@ func bindWithUMEM(n *nic, c *Config, flags uint16) (*socket, *Error) {
 	}
 	ordinary := func() (*socket, *Error) {
 		return bindQueue(n, c, func() (*bound, error) {
-			if c.TailBytes > 0 {
+			mayZeroCopy := flags&unix.XDP_COPY == 0
+			if mayZeroCopy || c.TailBytes > 0 {
 				return bindOwnPages(n.index, c, flags)
 			}
 			return bindOrdinary(n.index, c, flags)
@@ -199,6 +204,8 @@ func (s *socket) setUp(c *Config) error {
 		*r, s.rings[i] = ringIn(s.rings[i], specs[i]), nil
 	}
 	s.fill.mask, s.comp.mask = uint32(c.FillRing-1), uint32(c.CompletionRing-1)
+	s.prefill = c.prefill
+	s.fill.next = uint32(len(c.prefill))
 	s.rx.mask, s.tx.mask = uint32(c.rxRingSize()-1), uint32(c.TxRing-1)
 	options, err := unix.GetsockoptInt(s.fd, unix.SOL_XDP, unix.XDP_OPTIONS)
 	if err != nil {

@@ -12,12 +12,17 @@ import (
 // A zero-copy driver may never complete packets: the device is stuck, or the port busy-polls and
 // the driver sends in another NAPI instance. The port counts kicks and failed allocations since the
 // last completion, and reads the clock only when there are many.
+//
+// A driver that works may complete packets late. idpf does so when its TX ring is three quarters
+// full, or a second after the last packet (idpf_xsk_xmit, libeth_xdpsq_queue_timer). So the time
+// counts from the last packet that the driver took, and is short only if the port waits for it.
 
 // stall detects packets that are never completed.
 type stall struct {
 	waits    uint32 // kicks and failed allocations since a packet was last completed
-	since    int64  // of the first check that found packets waiting (dataplane.Now); 0: none
-	reported bool   // a stall without busy polling has been logged; later ones are only counted
+	since    int64  // of the first check that found seen (dataplane.Now); 0: none
+	seen     txState
+	reported bool // a stall without busy polling has been logged; later ones are only counted
 
 	stuck atomic.Bool // such a stall lasts
 
@@ -29,6 +34,12 @@ type stall struct {
 	tell         func(line string)
 }
 
+// txState is what a check finds while packets are not completed.
+type txState struct {
+	taken   uint32 // the TX ring's consumer index
+	blocked bool   // packets wait in that ring, or no cell is left for more
+}
+
 const (
 	waitsPerCheck = 64
 	stallNs       = 50_000_000 // longer than an Ethernet flow-control pause
@@ -36,6 +47,9 @@ const (
 	// certainStallNs applies while the port busy-polls a queue for which the kernel has ruled out
 	// the second cause. The NAPI instance may wait that long for ksoftirqd on a shared core.
 	certainStallNs = 2_000_000_000
+
+	// lateNs applies while the driver has taken all packets, and the port can send more.
+	lateNs = 3_000_000_000
 
 	stuckText = "the NIC completes nothing that is sent: if that lasts, set the interface down " +
 		"and up, or use another queue or mode \"" + ModeCopy + "\""
@@ -65,15 +79,17 @@ func (p *Port) outstanding() uint32 { return p.tx.published - p.comp.next }
 func (p *Port) checkStall() {
 	p.reap()
 	s := &p.stall
-	if !p.zeroCopy || s.waits == 0 || p.outstanding() == 0 || p.lastKick == unix.ENETDOWN ||
-		p.lastKick == unix.ENXIO {
+	notKicked := p.lastKick == unix.ENETDOWN || p.lastKick == unix.ENXIO || p.lastKick == unix.EBUSY
+	if !p.zeroCopy || s.waits == 0 || p.outstanding() == 0 || notKicked {
 		s.since = 0
 		return
 	}
 	now := dataplane.Now()
+	blocked := !p.tx.drained() || p.cells.spare() == 0
+	state := txState{taken: p.tx.taken, blocked: blocked}
 	switch {
-	case s.since == 0:
-		s.since = now
+	case s.since == 0 || state != s.seen:
+		s.since, s.seen = now, state
 	case now-s.since < p.stallLimitNs():
 	case s.linkUp != nil && !s.linkUp():
 		s.since = 0
@@ -90,7 +106,10 @@ func (p *Port) checkStall() {
 }
 
 func (p *Port) stallLimitNs() int64 {
-	if p.busyPoll && p.stall.certain {
+	switch {
+	case !p.stall.seen.blocked:
+		return lateNs
+	case p.busyPoll && p.stall.certain:
 		return certainStallNs
 	}
 	return stallNs

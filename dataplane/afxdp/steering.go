@@ -43,8 +43,9 @@ var errRaced = errors.New("another process is attaching or detaching its XDP pro
 func openSteering(n *nic) (*steering, *Error) {
 	const tries, pause = 200, 5 * time.Millisecond
 	var err error
-	for range tries {
+	for try := range tries {
 		var s *steering
+		n.lastTry = try == tries-1
 		s, err = tryOpenSteering(n)
 		if err == nil {
 			return s, nil

@@ -36,7 +36,8 @@ func (r *txRing) putPart(addr uint64, length int) {
 
 // publish makes the new entries visible to the kernel. The swap precedes later atomic loads, also
 // under the race detector. The kernel sets need_wakeup and then reads the index again, we store the
-// index and then read the flag, so at least one side sees what the other wrote.
+// index and then read the flag, so at least one side sees what the other wrote. For drivers that do
+// not read it again, see driverSends.
 func (r *txRing) publish() {
 	if r.published != r.next {
 		r.published = r.next

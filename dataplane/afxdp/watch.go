@@ -21,13 +21,14 @@ import (
 // events (RTNLGRP_LINK). It uses only the port's handover and its immutable link, nic and
 // descriptors. The loop owns everything else.
 type watch struct {
-	port   *Port
-	config Config // with defaults
-	memory []byte // the UMEM
-	index  int    // of the interface that the socket is, or was, bound to
-	needs  int    // MTU of the interface that the longest frame needs
-	parked bool   // the interface is gone, and the loop has placeholder rings
-	retry  bool   // refresh again soon, even without an event
+	port    *Port
+	config  Config   // with defaults
+	memory  []byte   // the UMEM
+	prefill []uint32 // while parked: the cells for the next socket
+	index   int      // of the interface that the socket is, or was, bound to
+	needs   int      // MTU of the interface that the longest frame needs
+	parked  bool     // the interface is gone, and the loop has placeholder rings
+	retry   bool     // refresh again soon, even without an event
 
 	detached  atomic.Bool   // our program was found detached: the kernel sends no event
 	woken     atomic.Bool   // wake was called
@@ -364,6 +365,7 @@ func (w *watch) park(state string) {
 		return
 	}
 	w.parked = true
+	w.prefill = q.prefill
 	if state == linkRebinding { // detaching the program could reset the link
 		q.steering.keep(PinFolder(cmp.Or(w.config.Pins, PinDir), w.index))
 		q.steering = nil
@@ -378,6 +380,7 @@ func (w *watch) park(state string) {
 func (w *watch) reopen(busyRetry time.Duration) {
 	c := w.config
 	c.BusyRetry = busyRetry
+	c.prefill = w.prefill
 	q, err := openAgain(&c, &w.port.link, w.memory)
 	if err != nil {
 		w.cannotReopen(err)

@@ -25,9 +25,17 @@ func LargestMTU(cellSize int) int { return LargestMTUBy(cellSize, 1) }
 // LargestMTUBy is LargestMTU for a NIC that rounds its RX buffer size down to a multiple of step
 // (netdev.Sysfs.RxStep).
 func LargestMTUBy(cellSize, step int) int {
-	space := cellSize - rxHeadroom
-	return space - space%max(step, 1) - header.EthernetLen - header.TagLen
+	space := RxRoom(cellSize)
+	forNIC := space - space%max(step, 1) - header.EthernetLen - header.TagLen
+	return min(space-mtuPadding, forNIC)
 }
+
+// mtuPadding is what the kernel adds to the MTU before it allows zero-copy: the Ethernet header, two
+// VLAN tags and the checksum (xp_assign_dev in net/xdp/xsk_buff_pool.c). mlx5 adds less.
+const mtuPadding = header.EthernetLen + 2*header.TagLen + 4
+
+// RxRoom returns the length of the longest packet that a cell of that size can receive.
+func RxRoom(cellSize int) int { return cellSize - rxHeadroom }
 
 // CellFor returns the cell size that Open uses for a requested size and mode. It returns LargeCell
 // if only the NIC's rounding to step keeps packets from fitting small cells.
@@ -67,10 +75,14 @@ func (n *nic) largestMTU(cellSize int) int {
 //
 // A generic program sees copies of packets and cannot redirect them to a zero-copy socket.
 func bindFlags(c *Config, s *steering, n *nic) (flags uint16, note string, refused *Error) {
+	short := n.channels.ForZeroCopy(n.driver, n.queue)
 	switch {
 	case c.Mode == ModeZeroCopy && !s.native:
 		return 0, "", fault(ErrNoZeroCopy, errors.New(s.whyGeneric),
 			"zero-copy needs native XDP: use mode %q or %q", ModeAuto, ModeCopy)
+	case c.Mode == ModeZeroCopy && short != nil:
+		return 0, "", fault(ErrNoZeroCopy, nil, "%s, or use mode %q or %q", n.explainShortage(short),
+			ModeAuto, ModeCopy)
 	case c.Mode == ModeZeroCopy:
 		if n.zeroCopyBug != "" {
 			note = fmt.Sprintf("%s: use mode %q", n.zeroCopyBug, ModeAuto)
@@ -83,6 +95,8 @@ func bindFlags(c *Config, s *steering, n *nic) (flags uint16, note string, refus
 			note = "no zero-copy: " + n.zeroCopyBug
 		}
 		return unix.XDP_COPY, note, nil
+	case short != nil:
+		return unix.XDP_COPY, "no zero-copy: " + n.explainShortage(short), nil
 	case n.mtu > n.largestMTU(c.CellSize):
 		if n.features&netdev.XSKZeroCopy != 0 {
 			note = fmt.Sprintf("no zero-copy: packets of MTU %d do not fit UMEM chunks of %d bytes",
@@ -91,6 +105,11 @@ func bindFlags(c *Config, s *steering, n *nic) (flags uint16, note string, refus
 		return unix.XDP_COPY, note, nil
 	}
 	return 0, "", nil
+}
+
+func (n *nic) explainShortage(short *quirk.Shortage) string {
+	return fmt.Sprintf("%s %s: run `%s`, and take a queue below %d", n.driverName(), short.Why,
+		short.Command(n.name), short.Queues)
 }
 
 // checkZeroCopy returns what is missing for zero-copy, as far as it is known before the bind.
@@ -156,13 +175,21 @@ func (n *nic) noZeroCopy(cause error) *Error {
 
 func (n *nic) mtuTooLarge(cellSize int, cause error) *Error {
 	limit := n.largestMTU(cellSize)
-	advice := fmt.Sprintf("run `ip link set dev %s mtu %d`", n.name, limit)
+	var cures []string
 	if cellSize < LargeCell && n.mtu <= n.largestMTU(LargeCell) {
-		advice = fmt.Sprintf("use chunk = %d, or %s", LargeCell, advice)
+		cures = append(cures, fmt.Sprintf("use chunk = %d", LargeCell))
+	}
+	// At the next start CellFor takes large cells if only the NIC's rounding is in the way.
+	advised := min(n.largestMTU(LargeCell), LargestMTU(cellSize))
+	if n.long {
+		advised = limit
+	}
+	if advised < n.mtu {
+		cures = append(cures, fmt.Sprintf("run `ip link set dev %s mtu %d`", n.name, advised))
 	}
 	return fault(ErrNoZeroCopy, cause, "packets of MTU %d do not fit UMEM chunks of %d bytes, "+
-		"which take %d: %s, or use mode %q or %q", n.mtu, cellSize, limit, advice, ModeAuto,
-		ModeCopy)
+		"which take %d: %s, or use mode %q or %q", n.mtu, cellSize, limit,
+		strings.Join(cures, ", or "), ModeAuto, ModeCopy)
 }
 
 // whyCopy returns why "auto" got copy mode from a driver that has zero-copy, or "" if the driver

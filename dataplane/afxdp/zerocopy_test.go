@@ -28,7 +28,7 @@ func onKernel(t *testing.T, release string) {
 // A generic program cannot redirect to a zero-copy socket, although the kernel may bind one. In
 // zero-copy mode a packet must fit a cell.
 func TestBindFlags(t *testing.T) {
-	const fits, tooLong = 1774, 1775
+	const fits, tooLong = 1766, 1767
 	for _, c := range []struct {
 		mode   string
 		native bool
@@ -38,7 +38,7 @@ func TestBindFlags(t *testing.T) {
 		note   string
 	}{
 		{ModeAuto, true, fits, 0, false, ""},
-		{ModeAuto, true, tooLong, unix.XDP_COPY, false, "MTU 1775"},
+		{ModeAuto, true, tooLong, unix.XDP_COPY, false, "MTU 1767"},
 		{ModeAuto, false, fits, unix.XDP_COPY, false, ""},
 		{ModeCopy, true, fits, unix.XDP_COPY, false, ""},
 		{ModeCopy, true, tooLong, unix.XDP_COPY, false, ""},
@@ -114,8 +114,8 @@ func TestCellsOf82599(t *testing.T) {
 	}{
 		{ModeAuto, SmallCell, 1500, 1024, LargeCell},
 		{ModeZeroCopy, SmallCell, 1500, 1024, LargeCell},
-		{ModeZeroCopy, SmallCell, 1774, 1024, LargeCell},
-		{ModeZeroCopy, SmallCell, 1775, 1024, SmallCell}, // too much for them on any NIC
+		{ModeZeroCopy, SmallCell, 1766, 1024, LargeCell},
+		{ModeZeroCopy, SmallCell, 1767, 1024, SmallCell}, // too much for them on any NIC
 		{ModeZeroCopy, SmallCell, 1006, 1024, SmallCell},
 		{ModeZeroCopy, LargeCell, 1006, 1024, LargeCell},
 		{ModeCopy, SmallCell, 1500, 1024, SmallCell},
@@ -199,10 +199,10 @@ func TestCheckZeroCopy(t *testing.T) {
 		"an unknown driver": {func(n *nic) { n.driver, n.features = "", 0 }, SmallCell,
 			[]string{"the driver has no zero-copy"}},
 		"MTU 2000": {func(n *nic) { n.mtu = 2000 }, SmallCell,
-			[]string{"MTU 2000", "1774", "4096", "ip link set dev eth1 mtu 1774"}},
-		"MTU 9000": {func(n *nic) { n.mtu = 9000 }, SmallCell, []string{"MTU 9000", "mtu 1774"}},
+			[]string{"MTU 2000", "1766", "4096", "ip link set dev eth1 mtu 1766"}},
+		"MTU 9000": {func(n *nic) { n.mtu = 9000 }, SmallCell, []string{"MTU 9000", "mtu 1766"}},
 		"MTU 9000, large cells": {func(n *nic) { n.mtu = 9000 }, LargeCell,
-			[]string{"UMEM chunks of 4096", "mtu 3822"}},
+			[]string{"UMEM chunks of 4096", "mtu 3814"}},
 	} {
 		expectRefusal(t, name, virtio(c.change).checkZeroCopy(c.cell), c.texts)
 	}

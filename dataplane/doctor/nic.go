@@ -149,6 +149,11 @@ func (i *seen) needsPageChunks() bool {
 	return fitsSmall && quirk.NeedsPageChunks(i.Driver, i.XDP.ZeroCopy)
 }
 
+func (i *seen) channels() quirk.Queues {
+	q := &i.Queues
+	return quirk.Queues{Used: q.Usable(), All: q.All(), UsedTx: q.Combined + q.Tx, AllTx: q.MaxTx}
+}
+
 // whyGeneric is quirk.WhyGeneric.
 func (i *seen) whyGeneric() string {
 	var features netdev.Features
@@ -159,7 +164,9 @@ func (i *seen) whyGeneric() string {
 }
 
 // holdsMaxMTU reports whether a cell holds the device's longest packet, without a VLAN tag.
-func holdsMaxMTU(cell int, i *seen) bool { return i.maxMTU <= afxdp.LargestMTU(cell)+header.TagLen }
+func holdsMaxMTU(cell int, i *seen) bool {
+	return i.maxMTU+header.EthernetLen <= afxdp.RxRoom(cell)
+}
 
 // noZeroCopy returns why the driver has no zero-copy, and what to do.
 func (e *exam) noZeroCopy(i *seen) (why, fix string) {
@@ -193,7 +200,8 @@ func (e *exam) noZeroCopy(i *seen) (why, fix string) {
 func (e *exam) mode(n *NIC, i *seen) {
 	what, driver := n.Interface+" mode", i.Driver
 	whyGeneric := i.whyGeneric()
-	limit := quirk.QueuesForXDP(driver, i.Queues.All(), i.XDP.Native)
+	forNative := i.channels().ForNativeXDP(driver, i.XDP.Native)
+	forZeroCopy := i.channels().ForZeroCopy(driver, n.Queue)
 	wantsZeroCopy, wantsCopy := n.Mode == afxdp.ModeZeroCopy, n.Mode == afxdp.ModeCopy
 	bad := e.yellow // it runs, but not as well as it could
 	if wantsZeroCopy {
@@ -224,11 +232,13 @@ func (e *exam) mode(n *NIC, i *seen) {
 		e.yellow(what, "the gve of this kernel has no native XDP: expect generic mode", gveAdvice)
 	case driver == "gve" && i.XDP.Known && !i.XDP.Native: // fewer queues would not help
 		bad(what, "gve has no native XDP in this device's queue format (generic mode)", gveAdvice)
-	case limit > 0 && i.Queues.Usable() > limit:
-		bad(what, fmt.Sprintf("%s needs as many free queues as it uses for native XDP, and uses %d "+
-			"of %d: every packet becomes a socket buffer first (generic mode)", driver,
-			i.Queues.Usable(), i.Queues.All()),
-			fmt.Sprintf("wirepaxos nic tune %s --queues %d", n.Interface, limit))
+	case forNative != nil:
+		bad(what, fmt.Sprintf("%s %s: every packet becomes a socket buffer first (generic mode)",
+			driver, forNative.Why), forNative.Command(n.Interface))
+	case forZeroCopy != nil && !wantsCopy:
+		bad(what, fmt.Sprintf("%s %s: the kernel copies every packet", driver, forZeroCopy.Why),
+			fmt.Sprintf("%s, and a queue below %d", forZeroCopy.Command(n.Interface),
+				forZeroCopy.Queues))
 	case !i.XDP.Known:
 		e.yellow(what, driver+": this kernel does not report what drivers support (6.3 does), "+
 			"and a trial could reset the link",

@@ -24,15 +24,10 @@ func WhyGeneric(driver string, features netdev.Features) string {
 	return ""
 }
 
-// QueuesForXDP is netdev.QueuesForXDP for a driver that reports native XDP, or does not. ena
-// withdraws that feature while it has too few free queues (ena_set_channels in ena_ethtool.c), and
-// Amazon's own needs none from 2.17 on.
-func QueuesForXDP(driver string, all int, native bool) int {
-	if driver == "ena" && native {
-		return all
-	}
-	return netdev.QueuesForXDP(driver, all)
-}
+// MissesPackets reports whether the driver can miss a packet that is published while it runs, and
+// wait for a kick all the same. idpf sets need_wakeup without another look at the TX ring
+// (libeth_xsk_xmit_do_bulk in include/net/libeth/xsk.h).
+func MissesPackets(driver string) bool { return driver == "idpf" }
 
 // NeedsPageChunks reports whether the driver has zero-copy only with UMEM chunks of 4,096 bytes.
 // Amazon's own ena does (ena_is_xsk_pool_params_allowed in its ena_xdp.c); that of Linux has none.

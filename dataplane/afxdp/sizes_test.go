@@ -12,9 +12,12 @@ import (
 
 // withRxRing gives every NIC an RX ring of so many descriptors.
 func withRxRing(t *testing.T, descriptors int) {
-	real := rxRingOf
-	rxRingOf = func(*nic) int { return descriptors }
-	t.Cleanup(func() { rxRingOf = real })
+	withRings(t, nicRings{rx: descriptors})
+}
+
+func withRings(t *testing.T, rings nicRings) {
+	ringsOf = func(*nic) nicRings { return rings }
+	t.Cleanup(func() { ringsOf = readRings })
 }
 
 // The kernel gets a cell for each of the NIC's descriptors and more, also after the interface was
@@ -42,6 +45,20 @@ func TestFillCoversTheNICsRing(t *testing.T) {
 	reopened(t, a, 1)
 	reopened(t, b, 1)
 	check()
+}
+
+// The port can have as many packets under way as the NIC's TX ring holds.
+func TestCompletionsCoverTheNICsRing(t *testing.T) {
+	withRings(t, nicRings{rx: 512, tx: 4096})
+	newNet(t, 1)
+	ca, cb := ends(LinkEthernet)
+	ca.Mode = ModeAuto
+	a := openPort(t, ca)
+	if a.comp.mask+1 != 4096 || a.cells.maxOutgoing < 4096 || a.Info().Note != "" {
+		t.Errorf("%d completions, %d cells to send, %+v", a.comp.mask+1, a.cells.maxOutgoing,
+			a.Info())
+	}
+	exchange(t, a, openPort(t, cb))
 }
 
 // Sizes that the caller gave stay, and the port says that they are too small.
