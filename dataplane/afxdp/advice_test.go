@@ -34,7 +34,8 @@ type zeroCopyCase struct{ mtu, step, segments, cell, frames int }
 // try decides as open does. It returns the port's refusal, or else whether the kernel and the NIC
 // would take the socket (xp_assign_dev in net/xdp/xsk_buff_pool.c).
 func (z zeroCopyCase) try() (refusal *Error, works bool) {
-	n := virtio(func(n *nic) { n.mtu, n.rxStep, n.segments = z.mtu, z.step, z.segments })
+	n := virtio(func(n *nic) { n.rxStep, n.segments = z.step, z.segments })
+	n.mtu = z.mtu
 	c := &Config{Mode: ModeZeroCopy, CellSize: z.cell, MTU: z.frames}
 	c.fitMTU(n.mtu)
 	c.CellSize = c.cellOn(n)

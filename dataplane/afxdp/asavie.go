@@ -19,9 +19,9 @@ import (
 )
 
 // github.com/asavie/xdp creates the socket, allocates and registers a UMEM in ordinary pages, sizes
-// and maps the rings, and binds. It does all that in one call, so it serves only copy mode, where no
-// driver reads the fill ring (prefill.go). We use its FD, GetFrame and Close, but not its methods
-// for the rings. This file works around the following:
+// and maps the rings, and binds. It does all that in one call, so it serves only copy mode, where
+// no driver reads the fill ring (prefill.go). We use its FD, GetFrame and Close, but not its
+// methods for the rings. This file works around the following:
 //
 //   - Its bind flags are a package variable, so openLock allows one open at a time.
 //   - It creates the descriptor without close-on-exec. syscall.ForkLock keeps a child from being

@@ -52,9 +52,9 @@ func attachSteering(n *nic) (_ *steering, err error) {
 var attachXDP = link.AttachXDP
 
 // attachEither attaches the program, or else a multi-buffer program if that may help. A driver may
-// need one for its MTU. With tcp-data-split the kernel refuses all others with EBUSY, also in generic
-// mode (dev_xdp_install in net/core/dev.c). Either program serves all processes on the interface:
-// the kernel refuses an MTU that is too large for an attached single-buffer program.
+// need one for its MTU. With tcp-data-split the kernel refuses all others with EBUSY, also in
+// generic mode (dev_xdp_install in net/core/dev.c). Either program serves all processes on the
+// interface: the kernel refuses an MTU that is too large for an attached single-buffer program.
 func (s *steering) attachEither(n *nic, options link.XDPOptions) (link.Link, error) {
 	l, refused := attachXDP(options)
 	maySplit := errors.Is(refused, unix.EBUSY)

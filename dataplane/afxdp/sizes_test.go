@@ -79,7 +79,8 @@ func TestFillWithoutTheMemory(t *testing.T) {
 	withRxRing(t, maxRing) // 64 hugepages, which no test reserves
 	newNet(t, 1)
 	c, _ := ends(LinkEthernet)
-	c.Mode, c.Hugepages, c.BusyRetry = ModeAuto, HugepagesOn, -1
+	c.Mode, c.Hugepages = ModeAuto, HugepagesOn
+	c.BusyRetry = -1
 	p, err := Open(c)
 	if err == nil {
 		must(t, p.Close())

@@ -30,8 +30,8 @@ func LargestMTUBy(cellSize, step int) int {
 	return min(space-mtuPadding, forNIC)
 }
 
-// mtuPadding is what the kernel adds to the MTU before it allows zero-copy: the Ethernet header, two
-// VLAN tags and the checksum (xp_assign_dev in net/xdp/xsk_buff_pool.c). mlx5 adds less.
+// mtuPadding is what the kernel adds to the MTU before it allows zero-copy: the Ethernet header,
+// two VLAN tags and the checksum (xp_assign_dev in net/xdp/xsk_buff_pool.c). mlx5 adds less.
 const mtuPadding = header.EthernetLen + 2*header.TagLen + 4
 
 // RxRoom returns the length of the longest packet that a cell of that size can receive.
@@ -81,8 +81,8 @@ func bindFlags(c *Config, s *steering, n *nic) (flags uint16, note string, refus
 		return 0, "", fault(ErrNoZeroCopy, errors.New(s.whyGeneric),
 			"zero-copy needs native XDP: use mode %q or %q", ModeAuto, ModeCopy)
 	case c.Mode == ModeZeroCopy && short != nil:
-		return 0, "", fault(ErrNoZeroCopy, nil, "%s, or use mode %q or %q", n.explainShortage(short),
-			ModeAuto, ModeCopy)
+		return 0, "", fault(ErrNoZeroCopy, nil, "%s, or use mode %q or %q",
+			n.explainShortage(short), ModeAuto, ModeCopy)
 	case c.Mode == ModeZeroCopy:
 		if n.zeroCopyBug != "" {
 			note = fmt.Sprintf("%s: use mode %q", n.zeroCopyBug, ModeAuto)

@@ -402,17 +402,6 @@ func TestDriverFindings(t *testing.T) {
 			m.nic.Driver, m.settings.Indirection = "gve", []uint32{0, 0}
 			m.nic.Queues = nic.Queues{Rx: 2, Tx: 2, MaxRx: 4, MaxTx: 4, FromDriver: true}
 		}, "eth1 mode", Green, "zero-copy", ""},
-		{"idpf without a free queue", func(m *machine, _ *Need) {
-			m.nic.Driver, m.settings.Indirection = "idpf", []uint32{0, 0}
-			m.nic.Queues = nic.Queues{Combined: 16, MaxCombined: 16, MaxRx: 16, MaxTx: 16,
-				FromDriver: true}
-		}, "eth1 mode", Yellow, "needs a free TX queue", "wirepaxos nic tune eth1 --queues 8"},
-		{"idpf with a queue that cannot send", func(m *machine, n *Need) {
-			m.nic.Driver, m.settings.Indirection = "idpf", []uint32{2, 2}
-			m.nic.Queues = nic.Queues{Combined: 14, MaxCombined: 16, MaxRx: 16, MaxTx: 16,
-				FromDriver: true}
-			n.NICs[0].Queue = 2
-		}, "eth1 mode", Yellow, "3 free TX queues for zero-copy on queue 2", "--queues 8"},
 		{"accelerated networking", func(m *machine, _ *Need) {
 			m.nic.Driver, m.nic.XDP = "hv_netvsc", copyOnly
 		}, "eth1 mode", Yellow, "hv_netvsc runs native programs on its virtual function", "mode ="},
@@ -456,6 +445,24 @@ func TestDriverFindings(t *testing.T) {
 			m.settings.RxStep, n.HugePages = 1024, true
 			m.files["/sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages"] = "6\n"
 		}, "hugepages", Red, "needs 8", "echo 66"},
+	} {
+		t.Run(c.name, c.check)
+	}
+}
+
+func TestQueuesOfIDPF(t *testing.T) {
+	for _, c := range []finding{
+		{"idpf without a free queue", func(m *machine, _ *Need) {
+			m.nic.Driver, m.settings.Indirection = "idpf", []uint32{0, 0}
+			m.nic.Queues = nic.Queues{Combined: 16, MaxCombined: 16, MaxRx: 16, MaxTx: 16,
+				FromDriver: true}
+		}, "eth1 mode", Yellow, "needs a free TX queue", "wirepaxos nic tune eth1 --queues 8"},
+		{"idpf with a queue that cannot send", func(m *machine, n *Need) {
+			m.nic.Driver, m.settings.Indirection = "idpf", []uint32{2, 2}
+			m.nic.Queues = nic.Queues{Combined: 14, MaxCombined: 16, MaxRx: 16, MaxTx: 16,
+				FromDriver: true}
+			n.NICs[0].Queue = 2
+		}, "eth1 mode", Yellow, "3 free TX queues for zero-copy on queue 2", "--queues 8"},
 	} {
 		t.Run(c.name, c.check)
 	}

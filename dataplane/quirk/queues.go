@@ -6,7 +6,7 @@ import (
 	"wirepaxos/dataplane/netdev"
 )
 
-// Some drivers send for XDP on TX queues of their own, and take them from those that are not in use.
+// Some drivers send for XDP on TX queues of their own, which they take from the unused ones.
 
 // Queues are the channels of a NIC, as `ethtool -l` shows them. They are zero if they are unknown.
 type Queues struct {
