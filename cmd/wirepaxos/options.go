@@ -227,14 +227,7 @@ func (o *nodeFlags) find(f *cluster.File, role cluster.Roles) (ids []uint16, err
 	if err != nil {
 		return nil, fmt.Errorf("--id %w", err)
 	}
-	for i, id := range ids {
-		n, err := f.Find(role, id)
-		if err != nil {
-			return nil, err
-		}
-		ids[i], role = n.ID, 0
-	}
-	return ids, nil
+	return f.FindProcess(role, ids)
 }
 
 // spec returns the node.Spec that the flags describe for one group.

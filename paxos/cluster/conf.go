@@ -205,8 +205,8 @@ func (c *confReader) warnShared() {
 			names[i] = fmt.Sprintf("%s %d", name.roles, name.number)
 			c.line = max(c.line, c.f.lines[n.at])
 		}
-		c.warn("%s share one address, so one process runs them on one loop: "+
-			"convert the file to cluster.toml to give them queues or ports of their own",
+		c.warn("%s share one address, so one process runs them on one loop: start only one of "+
+			"them, or convert the file to cluster.toml to give them queues or ports of their own",
 			strings.Join(names, ", "))
 	}
 }
