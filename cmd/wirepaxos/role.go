@@ -69,6 +69,9 @@ func newRole(name string) *cobra.Command {
 			"during an upgrade, keep the feature level from rising, so that you can go back")
 		c.MarkFlagsMutuallyExclusive("ring", "check")
 	}
+	if role != cluster.Replica {
+		narrowToSingleRole(c, role)
+	}
 	groupRoleFlags(c)
 	return c
 }
@@ -193,6 +196,9 @@ func (o *nodeFlags) prepare(role cluster.Roles) (files []*cluster.File, ids []ui
 		return nil, nil, err
 	}
 	f, err := o.load()
+	if err == nil {
+		err = checkSingleRole(f, role)
+	}
 	if err == nil && o.experiment {
 		err = o.openExperiment(f)
 	}

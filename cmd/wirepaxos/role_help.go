@@ -11,8 +11,8 @@ import (
 
 // votingText has the details of the roles that vote.
 const votingText = `An acceptor votes if its state directory holds the identity that the cluster
-file names for it: "wirepaxos acceptor init" generates one. --peers and
---experiment need none.
+file names for it: "wirepaxos acceptor init" generates one. --experiment needs
+none.
 
 With storage = "memory" an acceptor that restarts has lost its promises. It
 rejoins automatically if the others are a majority. If too many restart at once,
@@ -48,21 +48,26 @@ it a snapshot.`,
 	"replica": {
 		short:   "Run a replica: proposer, acceptor and learner in one",
 		summary: "A replica is proposer, acceptor and learner on one loop.",
-		details: votingText,
+		details: votingText + "\n\n" + peers.Help + " They generate their identities themselves.",
 		id:      1,
 	},
 }
 
 func roleHelp(name string) string {
+	source := "the cluster file"
+	if name == "replica" {
+		source = "the cluster file, or of the list --peers,"
+	}
 	return roleTexts[name].summary + `
 
-The process runs node --id of the cluster file until Ctrl-C. Replicas can take
---peers in place of a file. Start the nodes in any order. For a measurement that
-you want to repeat, give all nodes --experiment, and restart them together.` +
-		usage.More + roleTexts[name].details + "\n\n" + peers.Help + `
+The process runs node --id of ` + source + ` until Ctrl-C.
+Start the nodes in any order. For a measurement that you want to repeat, give
+all nodes --experiment, and restart them together.` +
+		usage.More + roleTexts[name].details + `
 
 Nodes with the same address in the cluster file run in one process: --id 1,2
-names them all, one of this role first. If the file has several groups, the
+names them all, one of this role first. In a paxos.conf the first is enough. A
+node runs all roles that the file gives it. If the file has several groups, the
 process runs all of them, each on a loop with its own queue, UDP port and core;
 --group runs one alone.
 
