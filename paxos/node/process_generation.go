@@ -14,7 +14,8 @@ import (
 // A hypervisor with a VM generation ID device changes the ID then, and Linux 5.18 and later reseed
 // their random generator. The ID is not visible to programs, and only Linux 6.8 sent a uevent. The
 // one lasting sign is a line in the kernel's log, which add_vmfork_randomness in
-// drivers/char/random.c prints. Reading that log usually takes CAP_SYSLOG.
+// drivers/char/random.c prints. Reading that log usually takes CAP_SYSLOG. Package vmclock has
+// a quicker sign, which fewer hypervisors give.
 
 const (
 	forkMessage = "random: crng reseeded due to virtual machine fork"

@@ -1,17 +1,28 @@
 package node
 
-import "context"
+import (
+	"context"
+	"sync"
 
-// openGeneration begins to follow the kernel's log. Call it before the incarnation is drawn. A
-// snapshot cannot harm a process that is the whole cluster and has no nonces.
-func (p *Process) openGeneration(hasKeys, isWholeCluster bool) {
-	if hasKeys || !isWholeCluster {
-		p.generation, _ = openKernelLog()
+	"wirepaxos/paxos/node/internal/vmclock"
+)
+
+// clockPage is a variable so that tests can replace it.
+var clockPage = sync.OnceValue(func() *vmclock.Page { return vmclock.Map(vmclock.Device) })
+
+// openGeneration returns the generation of the virtual machine, if that has a counter, and begins
+// to follow the kernel's log. Call it before the incarnation is drawn. A snapshot cannot harm a
+// process that is the whole cluster and has no nonces.
+func (p *Process) openGeneration(hasKeys, isWholeCluster bool) *vmclock.Generation {
+	if !hasKeys && isWholeCluster {
+		return nil
 	}
+	p.generation, _ = openKernelLog()
+	return clockPage().Generation()
 }
 
-// watchGeneration ends the process when the kernel reports that its machine has resumed from a
-// snapshot. Without access to the kernel's log, only peers can prove that.
+// watchGeneration ends the process when the kernel's log reports that its machine has resumed from
+// a snapshot. Without access to that log or to a generation counter, only peers can prove that.
 func (p *Process) watchGeneration(ctx context.Context) {
 	if p.generation == nil {
 		return

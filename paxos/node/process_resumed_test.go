@@ -2,7 +2,13 @@ package node
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
+
+	"wirepaxos/paxos/node/internal/vmclock"
+	"wirepaxos/paxos/node/internal/vmclock/vmclocktest"
+	"wirepaxos/paxos/seal"
 )
 
 // The kernel's report ends a process with an error, and costs its acceptor no vote: all machines of
@@ -25,4 +31,36 @@ func TestNewGenerationEndsTheProcess(t *testing.T) {
 	p.Close()
 	x.start()
 	x.write(1)
+}
+
+// The loop itself finds that the generation counter has changed, before any role takes a step.
+func TestGenerationCounterEndsTheProcess(t *testing.T) {
+	device := vmclocktest.New(t, true)
+	defer func(real func() *vmclock.Page) { clockPage = real }(clockPage)
+	clockPage = func() *vmclock.Page { return vmclock.Map(device.Path) }
+	x := newSolo(t, oneReplica...)
+	x.stop()
+	x.diary = &diary{}
+	x.spec.KeyFile = filepath.Join(t.TempDir(), "key")
+	x.must(os.WriteFile(x.spec.KeyFile, []byte(seal.Keys{seal.NewKey()}.String()), 0o600))
+	p, err := Open(x.spec)
+	x.must(err)
+	defer p.Close()
+	ended := make(chan error, 1)
+	go func() { ended <- p.Run() }()
+	p.Inspect(device.Migrate)
+	p.Inspect(func() {
+		if p.node.resumption.hasHappened() {
+			t.Error("a migration ends it")
+		}
+		device.Resume()
+		p.node.hooks.observe = func(s Stepped) {
+			t.Errorf("the %v takes a step", s.Role)
+			p.Stop()
+		}
+		p.node.wakeRoles()
+	})
+	if err := <-ended; !errors.Is(err, errNewGeneration) {
+		t.Errorf("it ends with %v", err)
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/node/internal/vmclock"
 )
 
 // A process that has resumed from a snapshot of its memory would repeat nonces, and vote although
@@ -17,6 +18,8 @@ type resumption struct {
 	why  atomic.Pointer[error] // nil: nothing shows that the process has resumed
 	end  func()                // stops the loop; may be nil
 	draw func() uint64         // Config.Draw
+
+	generation *vmclock.Generation // may be nil
 }
 
 const resumedAdvice = "The process ends, since it would repeat nonces and may have forgotten " +
@@ -31,6 +34,14 @@ func (r *resumption) err() error {
 		return *why
 	}
 	return nil
+}
+
+// hasHappened reports whether the process has resumed. Only the loop calls it.
+func (r *resumption) hasHappened() bool {
+	if r.generation.HasEnded() {
+		r.note(errNewGeneration)
+	}
+	return r.why.Load() != nil
 }
 
 func (r *resumption) note(why error) {

@@ -129,7 +129,7 @@ func (t *Transport) sendBootstrap(pt *port, to dataplane.Peer, h bootstrap.Heade
 func (t *Transport) SendCall(to dataplane.Addr, frame []byte) {
 	pt := t.ports[0]
 	one := pt.direct[:]
-	if !t.aimAt(pt, to) || pt.device.Alloc(one) == 0 {
+	if t.mayRepeatNonces() || !t.aimAt(pt, to) || pt.device.Alloc(one) == 0 {
 		return
 	}
 	one[0].Peer, one[0].Data = pt.unknown, append(one[0].Data, frame...)

@@ -126,6 +126,11 @@ func (t *Transport) transmit(pt *port) {
 	if len(pt.tx) == 0 {
 		return
 	}
+	if t.mayRepeatNonces() {
+		pt.device.Free(pt.tx)
+		pt.tx = pt.tx[:0]
+		return
+	}
 	took := pt.device.TxBurst(pt.tx)
 	if took < len(pt.tx) {
 		pt.device.Flush()

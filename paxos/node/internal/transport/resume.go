@@ -65,6 +65,10 @@ func (t *Transport) checkResumption(p *peer) {
 	}
 }
 
+// mayRepeatNonces reports whether the machine has resumed from a snapshot. Call it after a frame is
+// sealed and before the device gets it. If a snapshot comes later, all runs send the same bytes.
+func (t *Transport) mayRepeatNonces() bool { return t.config.Generation.HasEnded() }
+
 // Discard ends a cycle of a process that must send nothing more. It frees the received frames, and
 // one more burst of each port.
 func (t *Transport) Discard() {

@@ -6,8 +6,11 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/node/internal/fakeport"
+	"wirepaxos/paxos/node/internal/vmclock"
+	"wirepaxos/paxos/node/internal/vmclock/vmclocktest"
 	"wirepaxos/paxos/seal"
 )
 
@@ -113,4 +116,36 @@ func (m *process) decrypt(frame []byte) (paxos.FrameHeader, []byte) {
 	h, messages, _ := wire.ParseSealed(frame, m.id.cluster, m.id.group)
 	seal.New(seal.Config{Keys: testKeys, Clients: m.config.Confined}).Authentic(frame, &h)
 	return h, messages
+}
+
+// A machine may resume in the middle of a cycle. What it seals then must not leave.
+func TestNoFrameLeavesAfterItsGeneration(t *testing.T) {
+	device := vmclocktest.New(t, true)
+	m := newKeyedProcess(t, "m")
+	m.config.Generation = vmclock.Map(device.Path).Generation()
+	for _, resumes := range []bool{false, true} {
+		m.Send(proposer4, &paxos.Message{Kind: wire.KindTrimmed, To: 9})
+		if resumes {
+			device.Resume()
+		}
+		m.Flush()
+		if sent := len(m.ports[0].Sent); sent != 1 {
+			t.Errorf("resumed %t: %d frames have left in all", resumes, sent)
+		}
+	}
+	if held := m.ports[0].Out; held != len(m.Transport.ports[0].empty) {
+		t.Errorf("%d frames are not back at the port", held)
+	}
+}
+
+func TestNoAnswerToACallLeavesAfterItsGeneration(t *testing.T) {
+	device := vmclocktest.New(t, true)
+	h := newInternet(t, 1, true, cluster.LinkUDP4).startAll()[1]
+	h.config.Generation = vmclock.Map(device.Path).Generation()
+	h.SendCall(fakeport.Addr(16), []byte("before"))
+	device.Resume()
+	h.SendCall(fakeport.Addr(16), []byte("after"))
+	if h.FlushCalls(); len(h.Port.Targets) != 1 {
+		t.Errorf("%d frames have left", len(h.Port.Targets))
+	}
 }

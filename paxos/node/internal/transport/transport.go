@@ -13,6 +13,7 @@ import (
 	"wirepaxos/paxos/internal/core/thrifty"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/paths"
+	"wirepaxos/paxos/node/internal/vmclock"
 	"wirepaxos/paxos/seal"
 )
 
@@ -33,6 +34,10 @@ type Config struct {
 
 	Keys     seal.Keys     // nil: frames have no authentication tag
 	Confined paxos.NodeSet // clients that authenticate with a per-client key
+
+	// Generation is that of the virtual machine in which Incarnation was drawn; nil: unknown. No
+	// frame with a nonce leaves once it has ended.
+	Generation *vmclock.Generation
 
 	Now  paxos.Time
 	Draw func() uint64 // returns random bits
