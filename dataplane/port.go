@@ -107,6 +107,19 @@ type Info struct {
 	Note      string // human-readable reason why the settings differ from the request
 	Stranger  string // address of the last unknown sender (see RxStrangers), or ""
 	Steer     string // AF_XDP, once RxSlow is not 0: the command that avoids the slow path
+
+	// ReceivedBy names the process that Steer makes receive for this one, and that forwards its
+	// frames. It is empty if the NIC can tell the two apart.
+	ReceivedBy string `json:",omitempty"`
+}
+
+// SteerAdvice says how to avoid the slow path.
+func (i *Info) SteerAdvice() string {
+	if i.ReceivedBy == "" {
+		return "run `" + i.Steer + "`"
+	}
+	return "keep " + i.ReceivedBy + " running, which receives for this process too, and run `" +
+		i.Steer + "`"
 }
 
 // Counters count what a port did. Only the owning loop writes them.

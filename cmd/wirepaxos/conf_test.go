@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -32,8 +33,11 @@ type confCluster struct {
 func (c *confCluster) start(lab *netlab.Lab, host, role, id string) *program {
 	c.t.Helper()
 	socket := filepath.Join(c.dir, role+id+".sock")
-	args := append([]string{role, "--config", c.config, "--id", id, "--state-dir", c.dir,
-		"--control", socket}, c.extra...)
+	args := append([]string{role, "--config", c.config, "--id", id, "--control", socket},
+		c.extra...)
+	if !slices.Contains(c.extra, "--experiment") {
+		args = append(args, "--state-dir", c.dir)
+	}
 	c.sockets = append(c.sockets, socket)
 	if role == "client" {
 		args = append(args, "--duration", "600s", "--warmup", "0s")

@@ -15,6 +15,7 @@ import (
 	"wirepaxos/dataplane/nic"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/control"
+	"wirepaxos/paxos/host"
 )
 
 func newNIC() *cobra.Command {
@@ -105,22 +106,35 @@ again, if a role or attach has turned them off.`,
 
 func newNICSteer() *cobra.Command {
 	var r nic.Rule
-	var by string
+	var by, config string
 	c := nicCommand(&cobra.Command{
-		Use: "steer", Short: "Make a group's frames arrive on its queue",
+		Use: "steer", Short: "Make each node's frames arrive on its queue",
 		Long: `A frame that arrives on another queue than its node's takes a slow path through the
 kernel (nic.md, "Several queues"). Most NICs deliver raw Ethernet frames on queue 0, and spread IP
 packets over all queues by a hash.
 
 steer adds an ntuple rule, as ethtool -N does: for raw Ethernet frames by EtherType, for UDP by
-destination port. If the NIC has no such rules, --by rss sends all IP packets to the queue; raw
-Ethernet then works only on queue 0.` + usage.More +
-			`An Intel X710 spreads raw Ethernet like IP, and --by rss steers both.`,
-		Example: `  wirepaxos nic steer eth1 --ethertype 0x88B5 --queue 1
+destination port. With --config it makes the rules for all nodes and groups on the interface. If the
+NIC has no such rules, --by rss sends all IP packets to one queue; raw Ethernet then works only on
+queue 0.` + usage.More +
+			`--config takes the nodes that have the interface's MAC or one of its IP addresses, with the
+queues and settings of the file. Nodes that share a NIC need link = "udp4" and a port for each.
+Otherwise no rule can tell their frames apart: the node with the lowest queue receives all, and
+forwards them through shared memory.
+
+An Intel X710 spreads raw Ethernet like IP, and --by rss steers both.`,
+		Example: `  wirepaxos nic steer eth1 --config cluster.toml
+  wirepaxos nic steer eth1 --ethertype 0x88B5 --queue 1
   wirepaxos nic steer eth1 --udp-port 7000 --queue 2
   wirepaxos nic steer eth1 --udp-port 7000 --queue 0 --by rss`,
-	}, func(o nic.Options, name string) error { return nic.Steer(o, name, r, by) })
+	}, func(o nic.Options, name string) error {
+		if config != "" {
+			return steerNodes(o, name, config, by)
+		}
+		return nic.Steer(o, name, r, by)
+	})
 	f := c.Flags()
+	f.StringVarP(&config, "config", "f", "", "cluster file whose nodes on this interface get rules")
 	f.Func("ethertype", "`TYPE` of raw Ethernet frames; the cluster file's default is 0x88B5",
 		func(text string) error {
 			n, err := strconv.ParseUint(text, 0, 16)
@@ -143,7 +157,26 @@ Ethernet then works only on queue 0.` + usage.More +
 	f.IntVar(&r.Queue, "queue", 0, "destination queue")
 	f.StringVar(&by, "by", nic.SteerAuto,
 		"ntuple, rss, or auto: ntuple, and rss if the NIC has no rules for these packets")
+	for _, flag := range []string{"ethertype", "udp-port", "ip", "vlan", "queue"} {
+		c.MarkFlagsMutuallyExclusive("config", flag)
+	}
 	return c
+}
+
+// steerNodes makes the rules for the nodes of a cluster file.
+func steerNodes(o nic.Options, name, config, by string) error {
+	f, err := loadFile(config)
+	if err != nil {
+		return err
+	}
+	rules, notes, err := host.SteeringRules(f, name)
+	if err != nil {
+		return err
+	}
+	for _, note := range notes {
+		warn("%s: %s", name, note)
+	}
+	return nic.SteerAll(o, name, rules, by)
 }
 
 const tuneDetails = `--busy-poll defers interrupts only if a loop can poll the queue, and otherwise

@@ -147,6 +147,11 @@ type Config struct {
 	// nic.Holder.Who does, or returns "". index is that of the interface, which has so many queues.
 	Holder func(index, queues int) string `json:"-"`
 
+	// Steer is the command that the log and Info advise against the slow path. If it is empty, they
+	// advise to steer all packets of the port's link to its queue. ReceivedBy names the process on
+	// another queue that receives them instead, and forwards them.
+	Steer, ReceivedBy string
+
 	// Sleeps says that the port's loop sleeps when it is idle. Such a port does not busy-poll.
 	Sleeps bool
 

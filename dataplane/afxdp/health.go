@@ -106,8 +106,9 @@ func (w *watch) explainUnsteered(n uint64) string {
 		return fmt.Sprintf("%d frames arrived on queues that no process reads: if they are for "+
 			"this one, run `%s`", n, w.config.steerCommand())
 	}
-	return fmt.Sprintf("frames arrive on other queues. This process receives its own through the "+
-		"kernel, which is slower: to avoid that, run `%s`", w.config.steerCommand())
+	info := dataplane.Info{Steer: w.config.steerCommand(), ReceivedBy: w.config.ReceivedBy}
+	return "frames arrive on other queues. This process receives its own through the kernel, " +
+		"which is slower: to avoid that, " + info.SteerAdvice()
 }
 
 // slowPathCure returns the command that avoids the slow path.
@@ -120,6 +121,9 @@ func (w *watch) slowPathCure() string {
 
 // steerCommand returns the command that steers the port's packets to its queue.
 func (c *Config) steerCommand() string {
+	if c.Steer != "" {
+		return c.Steer
+	}
 	packets := fmt.Sprintf("--ethertype 0x%04X", c.EtherType)
 	if c.Link == LinkUDP4 {
 		packets = fmt.Sprintf("--udp-port %d", c.UDPPort)

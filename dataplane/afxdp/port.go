@@ -317,6 +317,7 @@ func (p *Port) Info() dataplane.Info {
 	}
 	if p.counters.RxSlow > 0 {
 		info.Steer = p.watch.slowPathCure()
+		info.ReceivedBy = p.watch.config.ReceivedBy
 	}
 	if p.stall.stuck.Load() {
 		info.Note = joinNotes(info.Note, stuckText)

@@ -53,6 +53,16 @@ type NIC struct {
 	VLAN      int              // tag of every packet; 0: none
 	BusyPoll  bool             // the socket prefers busy polling
 	Sleeps    bool             // the loop sleeps when it is idle
+
+	Shared  bool     // other processes bind queues of the NIC
+	MatchIP bool     // a rule needs IP to tell its packets from those of other loops
+	Alike   []Sharer // loops on other queues whose packets no rule can tell from its own
+}
+
+// Sharer is another process's loop on the same NIC. It forwards the frames that are not its own.
+type Sharer struct {
+	Name  string
+	Queue int
 }
 
 // NoQueue is the Queue of a NIC if no queue is chosen.

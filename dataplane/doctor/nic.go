@@ -43,7 +43,9 @@ func (e *exam) nic(n NIC) {
 	e.queue(&n, i)
 	e.mode(&n, i)
 	e.program(&n, i)
-	e.steering(&n, i)
+	if receives := e.sharing(&n, i); receives {
+		e.steering(&n, i)
+	}
 	e.mtu(&n, i)
 	e.offloads(&n, i)
 	polls := e.busyPolling(&n, i)

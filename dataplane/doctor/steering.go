@@ -16,6 +16,9 @@ func steerCommand(n *NIC) string {
 	if n.UDP {
 		packets = fmt.Sprintf("--udp-port %d", n.Port)
 	}
+	if n.MatchIP {
+		packets += fmt.Sprintf(" --ip %v", n.IP)
+	}
 	if n.VLAN != 0 {
 		packets += fmt.Sprintf(" --vlan %d", n.VLAN)
 	}
@@ -107,7 +110,8 @@ func steerBelow(n NIC, below string) string {
 }
 
 func (e *exam) steeringAdvice(n *NIC, i *seen) string {
-	shared, alike := false, false // other loops use the NIC; it cannot tell their frames from ours
+	shared := n.Shared // other loops use the NIC
+	alike := false     // it cannot tell their frames from ours
 	for _, other := range e.need.NICs {
 		if other.Interface == n.Interface && other.Queue != n.Queue {
 			shared = true

@@ -5,7 +5,7 @@
 //   - List reads driver, queues, XDP support, steering rules, and who holds which queue.
 //   - Attach pins our XDP program, so that it stays while no node runs; Detach removes the pins.
 //   - Steer makes one kind of packet arrive on one queue, by an ntuple rule or, for UDP, by the RSS
-//     indirection table.
+//     indirection table. SteerAll does so for several queues.
 //   - Tune sets queues, rings, coalescing and what busy polling needs, and keeps the NIC's
 //     interrupts off the cores of loops.
 //   - Retune keeps that true while a node runs: drivers forget settings, and a loop may not poll.

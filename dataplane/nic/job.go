@@ -22,6 +22,9 @@ type job struct {
 	link netlink.Link
 	driver
 	refused int // number of refused changes
+
+	steersSeveral bool     // it makes rules for several queues
+	planned       []uint32 // locations of the rules that a dry run would have made
 }
 
 // change is a change that a job plans.

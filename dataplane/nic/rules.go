@@ -29,7 +29,7 @@ const (
 func (r *Rule) check() error {
 	switch {
 	case r.EtherType == 0 && r.UDPPort == 0:
-		return errors.New("say which packets: --ethertype 0x88B5, or --udp-port P")
+		return errors.New("say which packets: --config FILE, --ethertype 0x88B5, or --udp-port P")
 	case r.EtherType != 0 && (r.UDPPort != 0 || r.IP.IsValid()):
 		return errors.New("--ethertype is for raw Ethernet, --udp-port and --ip are for UDP: " +
 			"give one of the two")

@@ -1,6 +1,7 @@
 package nic
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -22,15 +23,43 @@ var errCannotSteer = errors.New("cannot steer")
 
 // Steer makes the packets of a rule arrive on its queue.
 func Steer(o Options, name string, r Rule, by string) error {
-	if err := r.check(); err != nil {
-		return err
+	return SteerAll(o, name, []Rule{r}, by)
+}
+
+// SteerAll is Steer for the rules of several queues, which only ntuple filters can tell apart.
+func SteerAll(o Options, name string, rules []Rule, by string) error {
+	for _, r := range rules {
+		if err := r.check(); err != nil {
+			return err
+		}
 	}
 	switch by {
 	case SteerAuto, SteerNTuple, SteerRSS:
 	default:
 		return fmt.Errorf("--by %s: want %s, %s or %s", by, SteerAuto, SteerNTuple, SteerRSS)
 	}
-	return run(o, name, func(j *job) error { return j.steer(&r, by) })
+	return run(o, name, func(j *job) error { return j.steerAll(rules, by) })
+}
+
+func (j *job) steerAll(rules []Rule, by string) error {
+	if len(rules) == 1 {
+		return j.steer(&rules[0], by)
+	}
+	if by == SteerRSS {
+		return fmt.Errorf("%s: --by rss sends all packets to one queue, and the nodes have %d: "+
+			"leave it out", j.name(), len(rules))
+	}
+	last := slices.MaxFunc(rules, func(a, b Rule) int { return cmp.Compare(a.Queue, b.Queue) })
+	if err := j.checkQueue(last.Queue); err != nil {
+		return err
+	}
+	j.steersSeveral = true
+	for i := range rules {
+		if err := j.steerByRule(&rules[i]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (j *job) steer(r *Rule, by string) error {
@@ -73,7 +102,7 @@ func (j *job) checkQueue(queue int) error {
 	}
 	if queue >= max(queues, 1) {
 		return fmt.Errorf("%s: queue %d does not exist (it has 0 to %d): `wirepaxos nic tune %s "+
-			"--queues N` may give it more", j.name(), queue, max(queues, 1)-1, j.name())
+			"--queues %d` may give it more", j.name(), queue, max(queues, 1)-1, j.name(), queue+1)
 	}
 	return nil
 }
@@ -102,6 +131,11 @@ func (j *job) steerByRule(r *Rule) error {
 
 // noRules returns an errCannotSteer with the reason and what to do instead.
 func (j *job) noRules(r *Rule, why error) error {
+	if j.steersSeveral {
+		return fmt.Errorf("%s: %w by rules: %w: the nodes work without them, but frames on other "+
+			"queues than theirs take the slow path through the kernel; to avoid that, run them in "+
+			"one process on one queue, or give each a NIC", j.name(), errCannotSteer, why)
+	}
 	advice := "or use queue 0, where such frames arrive"
 	if j.hashed(r) != "" {
 		advice = "or try --by rss"
@@ -126,7 +160,8 @@ func (j *job) planRule(r *Rule) (changes []change, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: read its rules: %w", j.name(), err)
 	}
-	if old, err := ntuple.get(j.driver); err == nil && old == "off" {
+	old, err := ntuple.get(j.driver)
+	if err == nil && old == "off" && len(j.planned) == 0 {
 		changes = append(changes, change{setting: ntuple, old: old, new: "on"})
 	}
 	rules, err := readRules(j.driver)
@@ -148,10 +183,14 @@ func (j *job) planRule(r *Rule) (changes []change, err error) {
 			j.logf("rule %d sends %v: it may take these packets too", p.Place, &p)
 		}
 	}
+	table.taken = append(table.taken, j.planned...)
 	place, ok := table.freePlace()
 	if !ok {
 		return nil, fmt.Errorf("%s: all %d rules of the NIC are in use: `ethtool -n %s` shows them",
 			j.name(), table.size, j.name())
+	}
+	if j.DryRun {
+		j.planned = append(j.planned, place)
 	}
 	s := ruleSetting{place: place, rule: *r}
 	return append(changes, change{setting: s, new: r.String()}), nil

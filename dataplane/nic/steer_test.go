@@ -375,3 +375,32 @@ func TestFreePlace(t *testing.T) {
 		t.Errorf("place %d, %v", place, ok)
 	}
 }
+
+// Each queue gets its rule, or nothing changes. A dry run shows what a real one does.
+func TestSteerSeveralQueues(t *testing.T) {
+	rules := []Rule{{UDPPort: 7471, Queue: 1}, {UDPPort: 7472, Queue: 3}, {UDPPort: 7473, Queue: 2}}
+	f := &fake{rules: map[uint32]rxnfc{}, size: 16, channels: queues(3, 8),
+		features: filters(false), table: []uint32{0, 1, 2}}
+	again := func() *trial { return newTrial(t, f) }
+	expect(t, again().steerAll(rules, SteerAuto), "queue 3 does not exist", "--queues 4`")
+	f.channels = queues(4, 8)
+	expect(t, again().steerAll(rules, SteerRSS), "all packets to one queue")
+	dry, w := again(), again()
+	dry.DryRun = true
+	must(t, dry.steerAll(rules, SteerAuto))
+	w.expectChanges(t)
+	must(t, w.steerAll(rules, SteerAuto))
+	w.expectChanges(t, "feature", "rule insert 15", "rule insert 14", "rule insert 13")
+	w.expectLine(t, "rule/14: none -> UDP port 7472 to queue 3")
+	if !slices.Equal(dry.lines, w.lines) {
+		t.Errorf("the dry run says %q, the real one %q", dry.lines, w.lines)
+	}
+	must(t, w.steerAll(rules, SteerAuto))
+	w.expectChanges(t)
+	must(t, w.restore())
+	w.expectChanges(t, "rule delete 13", "rule delete 14", "rule delete 15", "feature")
+
+	f.rules = nil // the RSS table could serve only one of the queues
+	expect(t, again().steerAll(rules, SteerAuto), "no ntuple filters", "work without them")
+	w.expectChanges(t)
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 
 	"wirepaxos/dataplane"
 )
@@ -14,20 +15,47 @@ func Explain(w io.Writer, f *File) {
 		fmt.Fprintf(w, "%d groups: each process runs all of them, each on a loop of its own\n",
 			len(f.Groups))
 	}
-	if len(f.Groups) > 0 && f.LinkLayer() == LinkEthernet && f.EtherTypes == nil {
-		fmt.Fprintln(w, "a NIC cannot tell the frames of these groups apart: "+
-			"write ethertypes = [...] with one for each, or link = \"udp4\"")
+	if f.groupsLookAlike() {
+		fmt.Fprintln(w, alikeGroups)
 	}
+	canSteer := f.CheckSteering() == nil
+	steers := false
 	for _, g := range f.Split() {
-		explainGroup(w, g, f.Transport == TransportAFXDP &&
-			(f.EtherTypes != nil || f.Link == LinkUDP4 && len(f.Groups) > 0))
+		needsRule := func(e Endpoint) bool {
+			return canSteer && (len(f.Groups) > 0 || g.sharesHost(e))
+		}
+		explainGroup(w, g, needsRule)
+		steers = steers || slices.ContainsFunc(g.Endpoints(), needsRule)
+	}
+	if steers {
+		fmt.Fprintf(w, "to make all steering rules of a NIC: wirepaxos nic steer INTERFACE "+
+			"--config %s\n", f.Name)
 	}
 	explainIdentities(w, f)
 }
 
-// explainGroup prints the endpoints of a group. With steer it adds the commands that steer the
-// group's frames to its NIC queue.
-func explainGroup(w io.Writer, f *File, steer bool) {
+// sharesHost reports whether another process runs on the machine of an endpoint.
+func (f *File) sharesHost(e Endpoint) bool {
+	return slices.ContainsFunc(f.Endpoints(),
+		func(other Endpoint) bool { return other.Key != e.Key && SameHost(e, other) })
+}
+
+// explainSteering prints how the frames of other hosts reach an endpoint.
+func explainSteering(w io.Writer, f *File, e Endpoint) {
+	s := f.SteeringOf(e)
+	receiver := s.Receiver()
+	if receiver.Key != e.Key {
+		fmt.Fprintf(w, "  gets its frames from %s, and none on its own queue\n", receiver.Name())
+		return
+	}
+	fmt.Fprintf(w, "  steer its frames: %s\n", s.Command(cmp.Or(e.Interface, "INTERFACE")))
+	if text := s.Forwarding(); text != "" {
+		fmt.Fprintf(w, "  %s\n", text)
+	}
+}
+
+// explainGroup prints the endpoints of a group, with the steering of those that need a rule.
+func explainGroup(w io.Writer, f *File, needsRule func(Endpoint) bool) {
 	fmt.Fprintf(w, "cluster %#016x group %d: transport %s, batch %s, storage %s\n", f.Cluster,
 		f.Group, f.Transport, f.Batch, f.Storage)
 	ends := f.Endpoints()
@@ -43,13 +71,8 @@ func explainGroup(w io.Writer, f *File, steer bool) {
 		for _, n := range e.Nodes {
 			fmt.Fprintf(w, "  node %d: %v\n", n.ID, n.Roles)
 		}
-		if steer {
-			frames := fmt.Sprintf("--ethertype 0x%04X", f.EtherType)
-			if f.Link == LinkUDP4 {
-				frames = fmt.Sprintf("--udp-port %d", e.Port)
-			}
-			fmt.Fprintf(w, "  steer its frames: wirepaxos nic steer %s %s --queue %d\n",
-				cmp.Or(e.Interface, "INTERFACE"), frames, e.Queue)
+		if e.Listed() && needsRule(e) {
+			explainSteering(w, f, e)
 		}
 		for _, other := range ends {
 			if other.Key != e.Key && f.Transport != TransportUDP &&

@@ -131,8 +131,8 @@ func portWarnings(ports []PortStatus) (t warnings) {
 	for _, p := range ports {
 		if p.RxSlow > 0 {
 			t.add("%s queue %d: %d %% of the frames took the slow path through the kernel: "+
-				"for the lowest latency run `%s`", p.Interface, p.Queue,
-				(100*p.RxSlow-1)/max(p.RxFrames, 1)+1, p.Steer)
+				"for the lowest latency %s", p.Interface, p.Queue,
+				(100*p.RxSlow-1)/max(p.RxFrames, 1)+1, p.SteerAdvice())
 		} else if p.Unsteered > 0 {
 			t.add("%s: frames arrive on queues that no process has bound, and none of them "+
 				"reaches this one: steer them (`wirepaxos nic steer`), or reduce the NIC to the "+

@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/doctor"
@@ -29,7 +28,7 @@ func AddNeed(need *doctor.Need, f *cluster.File, ends []cluster.Endpoint, groups
 	need.AFXDP = f.Transport == cluster.TransportAFXDP
 	for i := range ends {
 		e := &ends[i]
-		name := nodesOf(e) + place
+		name := e.Name() + place
 		idle := e.Idle.Resolve(e.Core != dataplane.NoCore)
 		loop := doctor.Loop{Name: name, Core: e.Core, Spins: idle == cluster.IdleSpin}
 		if need.AFXDP {
@@ -66,15 +65,6 @@ func udpInterfaces(e *cluster.Endpoint) (names []string) {
 	return slices.Compact(names)
 }
 
-// nodesOf names the nodes of an endpoint: "node 1,2".
-func nodesOf(e *cluster.Endpoint) string {
-	var ids []string
-	for _, n := range e.Nodes {
-		ids = append(ids, fmt.Sprint(n.ID))
-	}
-	return "node " + strings.Join(ids, ",")
-}
-
 func nicOf(f *cluster.File, e *cluster.Endpoint, name string) doctor.NIC {
 	n := doctor.NIC{
 		Name: name, Interface: e.Interface, Queue: e.Queue, Mode: string(f.Mode),
@@ -90,6 +80,18 @@ func nicOf(f *cluster.File, e *cluster.Endpoint, name string) doctor.NIC {
 	}
 	if n.UDP {
 		n.Routed = routedPeers(f, e)
+	}
+	n.Shared = slices.ContainsFunc(f.Endpoints(), func(other cluster.Endpoint) bool {
+		sameMAC := !e.MAC.IsZero() && other.MAC == e.MAC
+		sameIP := e.IP.IsValid() && other.IP == e.IP
+		return other.Key != e.Key && (sameMAC || sameIP)
+	})
+	s := f.SteeringOf(*e)
+	n.MatchIP = s.IP.IsValid()
+	for _, other := range s.Endpoints {
+		if other.Key != e.Key {
+			n.Alike = append(n.Alike, doctor.Sharer{Name: other.Name(), Queue: other.Queue})
+		}
 	}
 	return n
 }

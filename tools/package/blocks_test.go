@@ -92,6 +92,7 @@ var exceptions = []exception{
 	{"nic.md", "wirepaxos nic tune eth1 --loop-cores", needsRules},
 	{"nic.md", "wirepaxos nic tune eth1 --queues", needsRules},
 	{"nic.md", "wirepaxos nic steer eth1", needsRules},
+	{"nic.md", "wirepaxos cluster check", needsRules},
 	{"nic.md", "echo 4 > /sys/kernel/mm/hugepages", "no namespace has hugepages of its own"},
 	{"store-reference.md", "paxoskv serve …", "it is an excerpt of a command"},
 	{"store-reference.md", "ERR over the work budget", isOutput},

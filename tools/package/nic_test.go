@@ -108,5 +108,18 @@ func TestLongPreparingANIC(t *testing.T) {
 	m.printed(out, `(?s)XDP: 1, pins: [1-9].*XDP: 0, pins: 0`)
 }
 
+// The page's file gives each role on a NIC a rule of its own.
+func TestLongQueueForEachRole(t *testing.T) {
+	tier.Long(t)
+	lines := manualLines(t, nicPage, "## A queue for each role", 3)
+	m := newMachines(t, "roles", 4, netlab.HostSpec{Queues: 4})
+	t.Parallel()
+	m.sh(1, writeFiles(t, nicPage))
+	m.printed(m.sh(1, lines[0]), "--udp-port 7471 --queue 1", "--udp-port 7472 --queue 2",
+		"--udp-port 7473 --queue 3")
+	m.sh(1, lines[1])
+	m.cannotSteer(1, lines[2])
+}
+
 // busyPollingLines is the number of lines below "Busy polling": a command, and a drop-in.
 const busyPollingLines = 4

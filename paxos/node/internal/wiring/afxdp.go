@@ -37,6 +37,11 @@ func (w *Wiring) openAFXDP(far []cluster.Endpoint) (dataplane.Port, error) {
 		Cancel: w.config.Cancel,
 		Tell:   func(line string) { w.config.Warn("%s", line) },
 	}
+	steering := f.SteeringOf(local)
+	c.Steer = steering.Command(local.Interface)
+	if receiver := steering.Receiver(); receiver.Key != local.Key {
+		c.ReceivedBy = receiver.Name()
+	}
 	if !w.config.Brief {
 		c.BusyPoll.Prefer = f.BusyPoll == cluster.BusyPollPrefer
 		c.Retune = w.retune
