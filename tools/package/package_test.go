@@ -313,7 +313,7 @@ func TestUnitsAdmitTheGenerationCounter(t *testing.T) {
 		text, err := os.ReadFile("systemd/" + name + ".service")
 		must(t, err)
 		for _, setting := range []string{`ExecStartPre=-\+.*chmod a\+r /dev/vmclock0'`,
-			"BindReadOnlyPaths=-/dev/vmclock0", "DeviceAllow=/dev/vmclock0 r"} {
+			"BindPaths=-/dev/vmclock0", "DeviceAllow=char-misc r"} {
 			if !regexp.MustCompile("(?m)^" + setting + "$").Match(text) {
 				t.Errorf("%s.service lacks %s", name, setting)
 			}
