@@ -48,8 +48,9 @@ it a snapshot.`,
 	"replica": {
 		short:   "Run a replica: proposer, acceptor and learner in one",
 		summary: "A replica is proposer, acceptor and learner on one loop.",
-		details: votingText + "\n\n" + peers.Help + " They generate their identities themselves.",
-		id:      1,
+		details: votingText + "\n\n" + peers.Help +
+			"\n\nWith --peers each replica generates its identity by itself.",
+		id: 1,
 	},
 }
 
