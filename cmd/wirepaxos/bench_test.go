@@ -27,7 +27,7 @@ func TestBenchRefuses(t *testing.T) {
 		args  string
 		words []string
 	}{
-		{"bench nonsense", []string{`unknown command "nonsense"`, "bench --help"}},
+		{"bench nonsense", []string{`unknown command "nonsense"`, "help bench"}},
 		{"bench latency extra", []string{`"extra"`}},
 		{"bench latency --rounds 0", []string{"--rounds 0", "1 to 1000"}},
 		{"bench latency --duration 0s", []string{"--duration 0s", "positive"}},

@@ -65,8 +65,8 @@ var badFlags = []struct {
 	args  string
 	words []string
 }{
-	{"--nonsense", []string{"unknown flag: --nonsense", "--help"}},
-	{"nonsense", []string{`unknown command "nonsense"`, "--help"}},
+	{"--nonsense", []string{"unknown flag: --nonsense", "wirepaxos help"}},
+	{"nonsense", []string{`unknown command "nonsense"`, "wirepaxos help"}},
 	{"demoo", []string{`unknown command "demoo": did you mean ` + "`wirepaxos demo`?"}},
 	{"admin members lst SOCKET", []string{"`wirepaxos admin members list`?"}},
 	{"cluster new cluster.toml", []string{"`wirepaxos cluster new --local 3 > cluster.toml`"}},
@@ -80,8 +80,8 @@ var badFlags = []struct {
 	{"admin members add 4 ./node1.sock", []string{"the socket comes before the node"}},
 	{"admin status a.sock --id 2", []string{"--id 2 and a.sock", "leave one out"}},
 	{"key new GOOD", []string{"cluster.toml", "file exists", "name another"}},
-	{"lab nonsense", []string{`unknown command "nonsense"`, "lab --help"}},
-	{"cluster nonsense", []string{`unknown command "nonsense"`, "cluster --help"}},
+	{"lab nonsense", []string{`unknown command "nonsense"`, "help lab"}},
+	{"cluster nonsense", []string{`unknown command "nonsense"`, "help cluster"}},
 	{"demo --rtt 2s", []string{"--rtt 2s", "0 to 1s"}},
 	{"demo --link-rate 100", []string{"--link-rate", "such as 20Mbit"}},
 	{"demo --link-queue deep", []string{"--link-queue deep", "add --link-rate"}},
@@ -146,7 +146,7 @@ var badFlags = []struct {
 		[]string{"--groups 2", "--kill-acceptor-every"}},
 	{"demo --transport udp --leader-timeout 1ms --heartbeat 5ms", []string{"leader", "1ms", "5ms"}},
 	{"demo --leader-timeout 0", []string{"--leader-timeout 0s", "positive"}},
-	{"bench nonsense", []string{`unknown command "nonsense"`, "bench --help"}},
+	{"bench nonsense", []string{`unknown command "nonsense"`, "help bench"}},
 	{"bench failover extra", []string{`"extra"`}},
 	{"bench failover --kills 0", []string{"--kills 0", "1 to"}},
 	{"bench failover --proposers 1", []string{"--proposers 1", "--proposers 3"}},

@@ -61,8 +61,6 @@ func newRoot() *cobra.Command {
 process then binds a queue of a NIC, and polls it from a pinned thread.`,
 		Example: `  wirepaxos demo                          # measure a cluster on this machine
   wirepaxos bench hosts a,b,c,d -i eth1   # measure four machines, over ssh
-
-  # The same by hand: a replica on each of three machines, a client on a fourth.
   wirepaxos replica --peers MAC1,MAC2,MAC3 -i eth1 --core 2 --experiment
   wirepaxos client --peers MAC1,MAC2,MAC3 -i eth1 --core 2 --experiment --id 1
   wirepaxos admin status                  # the health of the cluster`,

@@ -137,7 +137,7 @@ An Intel X710 spreads raw Ethernet like IP, and --by rss steers both.`,
 	f.StringVarP(&config, "config", "f", "", "cluster file whose nodes on this interface get rules")
 	f.Func("ethertype", "`TYPE` of raw Ethernet frames; the cluster file's default is 0x88B5",
 		func(text string) error {
-			n, err := strconv.ParseUint(text, 0, 16)
+			n, err := strconv.ParseUint(usage.Decimal(text), 0, 16)
 			r.EtherType = uint16(n)
 			if err != nil {
 				return errors.New("want a number like 0x88B5")

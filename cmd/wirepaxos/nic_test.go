@@ -30,7 +30,7 @@ func TestNICBadFlags(t *testing.T) {
 		args  string
 		words []string
 	}{
-		{"nic nonsense", []string{`unknown command "nonsense"`, "nic --help"}},
+		{"nic nonsense", []string{`unknown command "nonsense"`, "help nic"}},
 		{"nic list wpx9", []string{`"wpx9"`, "does not exist", "nic list"}},
 		{"nic attach", []string{"nic attach INTERFACE", "nic attach eth1"}},
 		{"nic attach wpx9 wpx8", []string{"nic attach INTERFACE"}},

@@ -19,7 +19,7 @@ func TestSimRefuses(t *testing.T) {
 	refused(t, []string{"sim", "--profile", "storm"}, "storm", "chaos")
 	refused(t, []string{"sim", "--workers", "-1"}, "--workers -1")
 	refused(t, []string{"sim", "--seed", "18446744073709551615", "--seeds", "2"}, "2^64-1")
-	refused(t, []string{"sim", "--seed", "x"}, "--help")
+	refused(t, []string{"sim", "--seed", "x"}, "help sim")
 	refused(t, []string{"sim", "7"}, "7")
 	status, _, said := runProgram(t, "sim", "--profile", "calm", "--json",
 		filepath.Join(t.TempDir(), "no", "f.json"))

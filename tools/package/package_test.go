@@ -338,7 +338,7 @@ func TestLongExamples(t *testing.T) {
 		"paxoskv": {"paxoskv", "serve"}} {
 		text, err := os.ReadFile("etc/" + file + "-1.env.example")
 		must(t, err)
-		help := run(t, bin+"/"+command[0], command[1], "--help")
+		help := run(t, bin+"/"+command[0], "help", command[1])
 		variable := regexp.MustCompile(`(?m)^#?` + strings.ToUpper(command[0]) + `_(\w+)=\S+$`)
 		found := variable.FindAllStringSubmatch(string(text), -1)
 		if len(found) != strings.Count(string(text), "=") {

@@ -18,6 +18,7 @@ import (
 // Limits on the output of --help.
 const (
 	columns      = 80 // of all lines but those of flags, which a terminal wraps
+	screen       = 45 // lines in all
 	maxProse     = 8  // lines of the summary that are not in a table
 	maxSummary   = 26 // all its lines
 	maxExamples  = 10 // lines
@@ -35,11 +36,16 @@ func Check(t *testing.T, newRoot func() *cobra.Command) {
 		t.Run(c.CommandPath(), func(t *testing.T) {
 			path := strings.Fields(c.CommandPath())[1:]
 			help := Output(t, newRoot(), append(path, "--help")...)
-			text, flags, _ := strings.Cut(help, "\nFlags:\n")
+			if n := strings.Count(help, "\n"); n > screen {
+				t.Errorf("--help has %d lines, want at most %d", n, screen)
+			}
+			text, _, _ := strings.Cut(help, "\nFlags:\n")
 			checkText(t, text)
+			whole := Output(t, newRoot(), append([]string{"help"}, path...)...)
+			_, flags, _ := strings.Cut(whole, "\nFlags:\n")
 			checkFlags(t, c, flags)
 			checkExamples(t, c, newRoot)
-			checkLength(t, Output(t, newRoot(), append([]string{"help"}, path...)...))
+			checkLength(t, whole)
 		})
 		for _, below := range c.Commands() {
 			if below.IsAvailableCommand() {

@@ -14,15 +14,13 @@ const flagGroups = "flag_groups"
 // blanks separate. It skips the flags that the command does not have, or has in an earlier group.
 // So commands that share flags can share groups.
 func GroupFlags(c *cobra.Command, heading, names string) {
-	if c.Annotations == nil {
-		c.Annotations = map[string]string{}
-	}
-	c.Annotations[flagGroups] += heading + ":" + strings.Join(strings.Fields(names), " ") + "\n"
+	annotate(c, flagGroups, heading+":"+strings.Join(strings.Fields(names), " ")+"\n")
 }
 
-// flagList lists the flags of a command by group, and then those in no group. It wraps their texts
-// at width, unless that is 0.
-func flagList(c *cobra.Command, width int) string {
+// flagLists returns a list of a command's flags for each group, and one of those in no group. Where
+// they do not fit a screen, --help leaves out the last ones. It wraps the texts at width, unless
+// that is 0.
+func flagLists(c *cobra.Command, width int) []string {
 	c.InitDefaultHelpFlag()
 	all := pflag.NewFlagSet("", pflag.ContinueOnError)
 	all.AddFlagSet(c.LocalFlags())
@@ -50,5 +48,5 @@ func flagList(c *cobra.Command, width int) string {
 	if parts != nil {
 		rest = titled(" Other", rest)
 	}
-	return joinParts(append(parts, rest)...)
+	return withoutEmpty(append(parts, rest))
 }

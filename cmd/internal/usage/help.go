@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -19,30 +20,47 @@ const More = "\n\f\n"
 // columns is the width of a help text.
 const columns = 80
 
-// showHelp prints the help of a command. It has the details if the command "help" asks for it.
+// screen is the number of lines that --help may have.
+const screen = 45
+
+// showHelp prints the help of a command. It has everything if the command "help" asks for it.
 func showHelp(c *cobra.Command, _ []string) {
-	isBrief := c.CalledAs() != ""
-	text, details := describe(c)
-	environment := environmentText(c.Root())
-	switch {
-	case !isBrief:
-		text = joinParts(text, details)
-	case details != "":
-		path := strings.TrimPrefix(c.CommandPath(), c.Root().Name())
-		environment = fmt.Sprintf("%sFor the details: %s help%s\n", environmentHint(c.Root()),
-			c.Root().Name(), path)
-	default:
-		environment = environmentHint(c.Root())
-	}
 	out := c.OutOrStdout()
-	fmt.Fprintln(out, joinParts(
-		text,
-		titled("Usage", synopsis(c)),
-		titled("Examples", c.Example),
-		commandList(c),
-		titled("Flags", flagList(c, terminalWidth(out))),
-		environment,
-	))
+	summary, details := describe(c)
+	page := func(text, commands, flags, end string) string {
+		return joinParts(text, titled("Usage", synopsis(c)), titled("Examples", c.Example),
+			commands, titled("Flags", flags), end)
+	}
+	commands, flags := commandLists(c), flagLists(c, terminalWidth(out))
+	if c.CalledAs() == "" {
+		fmt.Fprintln(out, page(joinParts(summary, details), joinParts(commands...),
+			joinParts(flags...), environmentText(c.Root())))
+		return
+	}
+	end := footer(c, details != "", "")
+	brief := page(summary, joinParts(commands...), joinParts(flags...), end)
+	for strings.Count(brief, "\n") >= screen && (len(flags) > 1 || len(commands) > 1) {
+		omitted := " and all flags"
+		if len(flags) > 1 {
+			flags = flags[:len(flags)-1]
+		} else {
+			commands = commands[:len(commands)-1]
+			omitted = " and all commands"
+		}
+		brief = page(summary, joinParts(commands...), joinParts(flags...), footer(c, true, omitted))
+	}
+	fmt.Fprintln(out, brief)
+}
+
+// footer returns the last lines of --help. omitted names what it lacks besides the details.
+func footer(c *cobra.Command, hasMore bool, omitted string) (text string) {
+	if !c.HasAvailableSubCommands() {
+		text = environmentHint(c.Root())
+	}
+	if hasMore {
+		text += fmt.Sprintf("For the details%s: %s\n", omitted, helpCommand(c))
+	}
+	return text
 }
 
 // describe returns the summary and the details of a command.
@@ -54,15 +72,19 @@ func describe(c *cobra.Command) (summary, details string) {
 // synopsis returns the ways to call a command.
 func synopsis(c *cobra.Command) string {
 	c.InitDefaultHelpFlag()
-	text := "  " + c.UseLine()
-	if c.HasAvailableSubCommands() {
-		text += "\n  " + c.CommandPath() + " [command]"
+	below := "  " + c.CommandPath() + " [command]"
+	switch {
+	case c.Annotations[onlyGroups] != "":
+		return below
+	case c.HasAvailableSubCommands():
+		return "  " + c.UseLine() + "\n" + below
 	}
-	return text
+	return "  " + c.UseLine()
 }
 
-// commandList lists the commands below c, under the headings of Group.
-func commandList(c *cobra.Command) string {
+// commandLists returns a list of the commands below c for each heading of Group. Where they do not
+// fit a screen, --help leaves out the last ones.
+func commandLists(c *cobra.Command) []string {
 	rows := map[string]string{}
 	for _, below := range c.Commands() {
 		if below.IsAvailableCommand() {
@@ -73,7 +95,11 @@ func commandList(c *cobra.Command) string {
 	for _, group := range c.Groups() {
 		parts = append(parts, titled(group.ID, rows[group.ID]))
 	}
-	return joinParts(append(parts, titled("Commands", rows[""]))...)
+	return withoutEmpty(append(parts, titled("Commands", rows[""])))
+}
+
+func withoutEmpty(parts []string) []string {
+	return slices.DeleteFunc(parts, func(part string) bool { return part == "" })
 }
 
 func titled(title, text string) string {

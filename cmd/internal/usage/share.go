@@ -62,7 +62,8 @@ func page(c *cobra.Command) string {
 	summary, details := describe(c)
 	for _, s := range []struct{ title, text string }{
 		{"SYNOPSIS", synopsis(c)}, {"DESCRIPTION", joinParts(summary, details)},
-		{"COMMANDS", commandList(c)}, {"OPTIONS", flagList(c, columns)},
+		{"COMMANDS", joinParts(commandLists(c)...)},
+		{"OPTIONS", joinParts(flagLists(c, columns)...)},
 		{"ENVIRONMENT", environmentText(c.Root())}, {"EXAMPLES", c.Example},
 	} {
 		if text := strings.Trim(s.text, "\n"); text != "" {

@@ -20,9 +20,10 @@ func Complete(root *cobra.Command) {
 	root.Version = strings.TrimSpace(build + " " + commit)
 	root.AddCommand(newShare())
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return fmt.Errorf("%w: `%s --help` lists the flags", err, c.CommandPath())
+		return fmt.Errorf("%w: `%s` lists the flags", err, helpCommand(c))
 	})
 	explainArgs(root)
+	makeDecimal(root)
 	root.PersistentPreRunE = readEnvironment
 	root.SetHelpFunc(showHelp)
 }
@@ -37,12 +38,16 @@ func Group(root *cobra.Command, heading string, names ...string) {
 	}
 }
 
+// onlyGroups is the annotation of a command that does nothing but group others.
+const onlyGroups = "only_groups"
+
 func explainArgs(c *cobra.Command) {
 	for _, below := range c.Commands() {
 		explainArgs(below)
 	}
 	if !c.Runnable() { // cobra would show the help, and call that a success
 		c.Args, c.RunE = noSuchCommand, func(c *cobra.Command, _ []string) error { return c.Help() }
+		annotate(c, onlyGroups, "true")
 	} else if check := c.Args; check != nil {
 		c.Args = func(c *cobra.Command, args []string) error {
 			if err := check(c, args); err != nil {
@@ -64,8 +69,21 @@ func noSuchCommand(c *cobra.Command, args []string) error {
 	if like := c.SuggestionsFor(args[0]); len(like) > 0 {
 		meant = fmt.Sprintf("did you mean `%s %s`? ", c.CommandPath(), like[0])
 	}
-	return fmt.Errorf("unknown command %q: %s`%s --help` lists the commands", args[0], meant,
-		c.CommandPath())
+	return fmt.Errorf("unknown command %q: %s`%s` lists the commands", args[0], meant,
+		helpCommand(c))
+}
+
+// helpCommand returns the command that prints the whole help of c.
+func helpCommand(c *cobra.Command) string {
+	return c.Root().Name() + " help" + strings.TrimPrefix(c.CommandPath(), c.Root().Name())
+}
+
+// annotate appends to an annotation.
+func annotate(c *cobra.Command, name, text string) {
+	if c.Annotations == nil {
+		c.Annotations = map[string]string{}
+	}
+	c.Annotations[name] += text
 }
 
 // howTo says how a command is called, with its first example.
