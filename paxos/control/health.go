@@ -17,6 +17,8 @@ type ClusterHealth struct {
 	// MayFail is how many more machines may fail before the cluster stops. Only members in the
 	// state "ok" count.
 	MayFail int `json:"may_fail"`
+	// Scarce is "proposers" or "learners" if MayFail is lower for them than for the voters.
+	Scarce string `json:"scarce,omitempty"`
 
 	Members []MemberHealth `json:"members"`
 	// Causes say what is wrong with the members, and what to do. They leave out what the Trouble of

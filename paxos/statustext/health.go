@@ -145,7 +145,11 @@ func redundancy(h *control.ClusterHealth) string {
 		text = fmt.Sprintf("The acceptors %s vote, and a quorum is %d", strings.Join(ids, ", "),
 			paxos.Quorum(h.Voters))
 	}
-	return text + ": " + mayFailText(h.MayFail) + "."
+	text += ": " + mayFailText(h.MayFail) + "."
+	if h.Scarce != "" {
+		text += fmt.Sprintf(" The voters could bear more, but too few %s run.", h.Scarce)
+	}
+	return text
 }
 
 func printMembers(to io.Writer, h *control.ClusterHealth) {

@@ -54,3 +54,10 @@ func TestPrintHealth(t *testing.T) {
 		}
 	}
 }
+
+func TestRedundancyNamesTheScarceRole(t *testing.T) {
+	h := control.ClusterHealth{Verdict: control.Well, Voters: 3, Working: 3, Scarce: "proposers"}
+	if got := redundancy(&h); !strings.HasSuffix(got, "too few proposers run.") {
+		t.Errorf("got %q", got)
+	}
+}

@@ -44,7 +44,8 @@ func (t *Table) Status(now wire.Time, address func(wire.NodeID) string) (h *cont
 		h.Members = append(h.Members, one)
 	}
 	faulty := v.where(func(m *member, s State) bool { return s != OK }) &^ v.spares()
-	h.Verdict, h.MayFail = control.Well, v.mayFail()
+	h.Verdict = control.Well
+	h.MayFail, h.Scarce = v.mayFail()
 	excluded := v.where(func(m *member, s State) bool { return s == Excluded && m.Local }) != 0
 	switch {
 	case v.leader == 0 || excluded || v.isBlocked() || v.misses(v.leader) ||
@@ -137,13 +138,20 @@ func (v *view) spares() wire.NodeSet {
 	return v.where(isSpare) &^ v.voters
 }
 
-// mayFail is the smallest surplus of voters, of proposers and of learners.
-func (v *view) mayFail() int {
+// mayFail is the smallest surplus of voters, of proposers and of learners. scarce names the
+// latter two if they decide.
+func (v *view) mayFail() (machines int, scarce string) {
 	voters := v.where(func(_ *member, s State) bool { return s == OK }) & v.voters
 	proposers := v.where(func(m *member, s State) bool { return s == OK && m.Proposer })
 	learners := v.where(func(m *member, s State) bool { return s == OK && m.Learner })
-	return max(0, min(voters.Len()-wire.Quorum(v.voters.Len()), proposers.Len()-1,
-		learners.Len()-v.cfg.Copies))
+	machines = max(0, voters.Len()-wire.Quorum(v.voters.Len()))
+	if surplus := max(0, proposers.Len()-1); surplus < machines {
+		machines, scarce = surplus, "proposers"
+	}
+	if surplus := max(0, learners.Len()-v.cfg.Copies); surplus < machines {
+		machines, scarce = surplus, "learners"
+	}
+	return machines, scarce
 }
 
 func (v *view) member(now wire.Time, id wire.NodeID, furthest wire.Instance) control.MemberHealth {
