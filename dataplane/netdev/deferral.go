@@ -73,6 +73,9 @@ func orUnknown(delay time.Duration, known bool) time.Duration {
 // mitigation"). Otherwise it returns "".
 func DeferralWarning(name string, queue int, delay time.Duration, polls bool) string {
 	switch {
+	case polls && delay == 0 && queue == AnyQueue:
+		return fmt.Sprintf("busy polling does not stop interrupts: steer the UDP port to queue 0, "+
+			"and run `%s`", UDPDeferralCommand(name))
 	case polls && delay == 0:
 		return fmt.Sprintf("busy polling does not stop interrupts: `wirepaxos nic tune %s "+
 			"--busy-poll --queue %d` defers them", name, queue)
@@ -91,6 +94,12 @@ func DeferralWarning(name string, queue int, delay time.Duration, polls bool) st
 func DeferredDatagrams(delay time.Duration) string {
 	return fmt.Sprintf("interrupts are deferred by %v, and a datagram may wait several times as "+
 		"long", delay)
+}
+
+// UDPDeferralCommand returns the command that defers the interrupts of queue 0 for a UDP socket.
+// With --busy-poll the command would judge whether an AF_XDP socket can poll.
+func UDPDeferralCommand(name string) string {
+	return "wirepaxos nic tune " + name + " --defer-hard-irqs 2 --gro-flush-timeout 200us --queue 0"
 }
 
 // EndDeferralCommand returns the command that ends the deferral of a queue, or of AnyQueue.

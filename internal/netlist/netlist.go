@@ -42,6 +42,11 @@ func Addrs(link netlink.Link, family int) ([]netlink.Addr, error) {
 // AllTables, as the table of Routes, selects the routes of every table.
 const AllTables = 0
 
+// Qdiscs returns the queueing disciplines of an interface.
+func Qdiscs(link netlink.Link) ([]netlink.Qdisc, error) {
+	return whole(func() ([]netlink.Qdisc, error) { return netlink.QdiscList(link) })
+}
+
 // Routes returns the routes of one table, such as unix.RT_TABLE_MAIN.
 func Routes(family, table int) ([]netlink.Route, error) {
 	filter := &netlink.Route{Table: table}
