@@ -103,7 +103,7 @@ type Info struct {
 	Cell      int    // AF_XDP: bytes of a UMEM cell, which the kernel calls a chunk
 	Pages     string // AF_XDP: the UMEM's backing, "huge" (2 MiB) or "ordinary" pages
 	Node      string // AF_XDP: NUMA node of the UMEM, "several", or "" if the kernel does not say
-	BusyPoll  string // AF_XDP: "off" or "prefer"; after a fallback, "stalled" or "without effect"
+	BusyPoll  string // "prefer", or "off" (UDP: ""); after a fallback, "stalled", "without effect"
 	Note      string // human-readable reason why the settings differ from the request
 	Stranger  string // address of the last unknown sender (see RxStrangers), or ""
 	Steer     string // AF_XDP, once RxSlow is not 0: the command that avoids the slow path

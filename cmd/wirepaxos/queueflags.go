@@ -21,8 +21,8 @@ func (q *queueFlags) add(flags *pflag.FlagSet) {
 		"MTU of more than 1500; the same on all nodes")
 	flags.StringVar(&q.hugepages, "hugepages", "", "AF_XDP: whether the UMEM lies in reserved hugepages: "+
 		"auto (if there are enough), on (or fail), off")
-	flags.StringVar(&q.busyPoll, "busy-poll", "", "AF_XDP: off, or prefer: the loop runs the NIC's "+
-		"driver; needs --core and \"wirepaxos nic tune --busy-poll\"")
+	flags.StringVar(&q.busyPoll, "busy-poll", "", "off, or prefer: the loop runs the NIC's "+
+		"driver; needs --core and deferred interrupts: see \"wirepaxos nic tune\"")
 }
 
 // apply changes the file as the given flags say.

@@ -68,6 +68,10 @@ type Config struct {
 
 	// NoSegments makes each frame leave in a message of its own, without UDP_SEGMENT.
 	NoSegments bool
+
+	// BusyPoll makes RxBurst run the NIC's driver, where the kernel allows that and unless Sleeps
+	// says that the loop sleeps when it is idle. Info.BusyPoll has the outcome.
+	BusyPoll, Sleeps bool
 }
 
 // setOption sets a socket option. Tests replace it to simulate another kernel.
@@ -92,6 +96,7 @@ type Port struct {
 	queue       queue
 	tx          txVectors
 	gso         gso
+	polling     polling
 	fragments   fragments
 	peers       peerTable
 	counters    dataplane.Counters
@@ -196,6 +201,7 @@ func newPort(fd int, c Config, peers peerTable) (*Port, error) {
 	for i := c.Frames * p.stride; i < len(p.cells); i += unix.Getpagesize() {
 		p.cells[i] = 0 // page faults now, not on the hot path; the first half is rarely used
 	}
+	p.polling = startPolling(fd, &c)
 	p.rx.init()
 	p.tx.init(min(c.Frames, maxVector))
 	p.queue = newQueue(min(c.Frames, maxVector), len(peers.names))
@@ -297,7 +303,9 @@ func (p *Port) RxCapacity() int { return p.rxCapacity }
 // with a small MTU, a host that does not answer ARP, or why frames leave or arrive one by one.
 func (p *Port) Info() dataplane.Info {
 	info := p.info
-	info.Note = joinNotes(p.info.Note, p.gsoNote(), p.neighbourNote())
+	polling := p.pollingNow()
+	info.BusyPoll = polling.state
+	info.Note = joinNotes(p.info.Note, polling.why, p.gsoNote(), p.neighbourNote())
 	if p.lastUnknown.IsValid() {
 		info.Stranger = p.lastUnknown.String()
 	}

@@ -221,6 +221,14 @@ func unsentBytes(fd int) int {
 	return int(n)
 }
 
+// memoryInfo returns SO_MEMINFO of a socket, or zeros. The kernel writes at most size bytes.
+func memoryInfo(fd int) (info [unix.SK_MEMINFO_VARS]uint32) {
+	size := uint32(unsafe.Sizeof(info))
+	_, _, _ = unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(fd), unix.SOL_SOCKET, unix.SO_MEMINFO,
+		uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
+	return info
+}
+
 // arpRequest is struct arpreq of arp(7).
 type arpRequest struct {
 	address  unix.RawSockaddrInet4

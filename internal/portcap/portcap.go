@@ -12,6 +12,24 @@ type Sized interface {
 	RxCapacity() int
 }
 
+// Gauged is a port that can tell how full its rings are.
+type Gauged interface{ Levels() Levels }
+
+// Levels are those of an AF_XDP socket's rings, in entries. A UDP socket has only Rx and Tx: its
+// buffers, in bytes.
+type Levels struct {
+	Rx         Level `json:"rx"`
+	Tx         Level `json:"tx"`
+	Fill       Level `json:"fill,omitzero"`
+	Completion Level `json:"completion,omitzero"`
+}
+
+// Level says how much of a ring or a buffer is in use.
+type Level struct {
+	Used int `json:"used"`
+	Size int `json:"size"`
+}
+
 // Headed is a port that knows the link headers of its packets.
 type Headed[Frame any] interface {
 	// Headers returns the headers of a frame that the port has received, or has queued and not yet

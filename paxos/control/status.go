@@ -5,6 +5,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/dataplane/afxdp"
+	"wirepaxos/internal/portcap"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/client"
 	"wirepaxos/paxos/cluster"
@@ -98,6 +99,8 @@ type PortStatus struct {
 	dataplane.Info
 	dataplane.Counters
 	Health *afxdp.Health `json:"health,omitempty"` // of the interface; nil: the port has none
+	// Rings says how full the port's rings or socket buffers were at the moment of the answer.
+	Rings portcap.Levels `json:"rings,omitzero"`
 }
 
 // AcceptorStatus is the state of an acceptor.
@@ -244,9 +247,9 @@ func DescribePort(p *PortStatus) string {
 		if p.Node != "" {
 			line += " on NUMA node " + p.Node
 		}
-		if p.BusyPoll == "prefer" {
-			line += ", busy-polled"
-		}
+	}
+	if p.BusyPoll == "prefer" {
+		line += ", busy-polled"
 	}
 	if p.Note != "" {
 		line += " (" + p.Note + ")"

@@ -25,7 +25,11 @@ func (n *Node) readStatus(s *control.Status, endpoints []cluster.Endpoint, now p
 		s.Events = n.calls.eventsStatus()
 	}
 	for _, port := range n.ports {
-		s.Ports = append(s.Ports, control.PortStatus{Info: port.Info(), Counters: *port.Counters()})
+		p := control.PortStatus{Info: port.Info(), Counters: *port.Counters()}
+		if gauged, ok := port.(portcap.Gauged); ok {
+			p.Rings = gauged.Levels()
+		}
+		s.Ports = append(s.Ports, p)
 	}
 	for _, r := range n.roles.all {
 		n.readRole(s, r, now)

@@ -59,6 +59,7 @@ var (
 	skipped = map[string]bool{
 		"Status.PID": true, "Status.Group": true, "Status.Incarnation": true, "Usage.PID": true,
 		"LearnerStatus.Hash": true, "Info.Queue": true,
+		"PortStatus.Rings":       true,                                 // of one moment only
 		"Counters.Dropped":       true,                                 // Status.Dropped
 		"Status.Quiet":           true,                                 // Usage
 		"Status.Application":     true,                                 // see application

@@ -89,6 +89,8 @@ func (w *Wiring) configUDP(listen netip.AddrPort, far []cluster.Endpoint,
 	found [][]netip.Addr) udp.Config {
 	c := udp.Config{Listen: listen, MTU: w.config.File.MTU, Frames: 4096,
 		NoSegments: w.config.File.UDPSegment == cluster.UDPSegmentOff}
+	c.BusyPoll = w.config.File.BusyPoll == cluster.BusyPollPrefer && !w.config.Brief
+	c.Sleeps = w.config.Sleeps
 	w.Names = &Resolver{listen: listen.Addr(), warn: w.config.Warn}
 	for i, e := range far {
 		w.Ways[e.Key] = transport.Way{Peer: dataplane.Peer(i)}
