@@ -86,8 +86,8 @@ func (e *exam) whyNoPolling(n *NIC, i *seen, queue int) (why, fix string) {
 
 var errNoDeferral = errors.New("sysfs does not say whether they are deferred")
 
-// udpDeferral checks that no queue of an interface defers its interrupts. A UDP socket receives
-// from all queues, and polls none.
+// udpDeferral checks that an interface defers interrupts if and only if its UDP socket busy-polls.
+// Such a socket receives from all queues.
 func (e *exam) udpDeferral(name string) {
 	i := e.look(name)
 	if i.err != nil {
@@ -101,12 +101,18 @@ func (e *exam) udpDeferral(name string) {
 		}
 	}
 	what := name + " interrupts"
-	if longest == 0 {
+	switch {
+	case e.need.UDPPolls && longest == 0:
+		e.yellow(what, "not deferred while a socket busy-polls", netdev.UDPDeferralCommand(name))
+	case e.need.UDPPolls:
+		e.green(what, fmt.Sprintf("deferred by %v, for a socket that busy-polls", longest))
+	case longest == 0:
 		e.green(what, "not deferred, so datagrams do not wait for a timer")
-		return
+	default:
+		e.yellow(what, netdev.DeferredDatagrams(longest), fmt.Sprintf(
+			"unless a loop busy-polls %s: %s", name,
+			netdev.EndDeferralCommand(name, netdev.AnyQueue)))
 	}
-	e.yellow(what, netdev.DeferredDatagrams(longest), fmt.Sprintf("unless a loop busy-polls %s: %s",
-		name, netdev.EndDeferralCommand(name, netdev.AnyQueue)))
 }
 
 // wait returns the longest delay of a packet on a queue that nobody polls.

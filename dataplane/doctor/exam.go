@@ -56,6 +56,8 @@ type Settings struct {
 
 	maxMTU int // the largest that the device allows; 0: unknown
 
+	link linkSettings
+
 	// unread says why fields are unknown. A setting that the driver does not have is no error.
 	unread struct{ table, offloads, coalescing, sysfs, maxMTU error }
 
@@ -115,6 +117,9 @@ func Examine(need *Need, from *Source) *Page {
 	}
 	for _, name := range need.UDPInterfaces {
 		e.udpDeferral(name)
+		if need.spinsOnCore() { // else a wake-up takes longer than any of them
+			e.linkDelays(name)
+		}
 	}
 	if need.Bare {
 		e.candidates()

@@ -18,6 +18,7 @@ type Need struct {
 	NICs  []NIC
 
 	UDPInterfaces []string // on which its UDP sockets receive
+	UDPPolls      bool     // those sockets busy-poll
 
 	LockMemory bool // it locks its memory
 	HugePages  bool // the UMEM of each queue must lie in reserved hugepages

@@ -50,6 +50,7 @@ func (e *exam) nic(n NIC) {
 	e.offloads(&n, i)
 	polls := e.busyPolling(&n, i)
 	e.coalescing(&n, i, polls)
+	e.linkDelays(n.Interface)
 	e.address(&n, i)
 	e.routes(&n)
 }

@@ -522,10 +522,18 @@ func TestUDPOnDeferredQueue(t *testing.T) {
 			*n = Need{UDPInterfaces: []string{"eth1"}}
 		}
 	}
+	polled := func(deferred int) func(*machine, *Need) {
+		return func(m *machine, n *Need) {
+			overUDP(deferred)(m, n)
+			n.UDPPolls = true
+		}
+	}
 	for _, c := range []finding{
 		{"the second queue", overUDP(1), "eth1 interrupts", Yellow, "are deferred",
 			"wirepaxos nic tune eth1 --defer-hard-irqs 0 --gro-flush-timeout 0"},
 		{"no queue", overUDP(-1), "eth1 interrupts", Green, "not deferred", ""},
+		{"polled", polled(0), "eth1 interrupts", Green, "deferred by", ""},
+		{"polled in vain", polled(-1), "eth1 interrupts", Yellow, "not deferred", "nic tune eth1"},
 	} {
 		t.Run(c.name, c.check)
 	}

@@ -54,6 +54,7 @@ func readSettings(i *nic.Interface) Settings {
 	}
 	s.polling = func(queue int) netdev.Polling { return netdev.ReadPolling(i.Name, i.Index, queue) }
 	s.readEthtool(i)
+	s.link.readEthtool(i.Name)
 	s.readVLANs(i)
 	files, err := netdev.OpenSysfs(i.Name, i.Index)
 	if err != nil {
@@ -61,6 +62,7 @@ func readSettings(i *nic.Interface) Settings {
 		return s
 	}
 	defer files.Close()
+	s.link.pcie = files.PCIe()
 	s.RxStep = files.RxStep(i.XDP.ZeroCopy)
 	if n, err := files.Number("napi_defer_hard_irqs"); err == nil {
 		s.DeferHardIRQs = n

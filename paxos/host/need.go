@@ -40,6 +40,8 @@ func AddNeed(need *doctor.Need, f *cluster.File, ends []cluster.Endpoint, groups
 		}
 		if f.Transport == cluster.TransportUDP {
 			need.UDPInterfaces = append(need.UDPInterfaces, udpInterfaces(e)...)
+			polls := f.BusyPoll == cluster.BusyPollPrefer && !idle.Sleeps()
+			need.UDPPolls = need.UDPPolls || polls
 		}
 		need.Loops = append(need.Loops, loop)
 	}
