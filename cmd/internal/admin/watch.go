@@ -62,7 +62,14 @@ has accepted it. Rates and latencies are those of the last second.
   cores     CPU time of the whole process; a loop that spins uses 1.00
   drops     frames a second that the process dropped
 
-A second table has a row for each link from a process to another node:
+A second table has a row for each port of a loop, with its queue and its core:
+
+  rx/s      frames that it received a second; tx/s: that it sent
+  rx ring   how full the RX ring is now, or the receive buffer of a UDP socket
+  tx ring   the same for sending; compl is AF_XDP's ring of completions
+  fill      empty frames that wait for the driver; at 0% it drops packets
+
+A third table has a row for each link from a process to another node:
 
   rtt       smoothed round-trip time; min rtt is the shortest
   window    congestion window in bytes (0: none); flight: unacknowledged bytes

@@ -30,6 +30,7 @@ type Cluster struct {
 	Commit *Commit `json:"commit,omitempty"`
 
 	Nodes []Node `json:"nodes"`
+	Loops []Loop `json:"loops,omitempty"`
 	Links []Link `json:"links,omitempty"`
 }
 
@@ -96,6 +97,8 @@ func Clusters(earlier, now []control.ProcessAnswer) []*Cluster {
 	for _, c := range all {
 		c.Verdict, c.Headline = control.Judge(answers[c])
 		slices.SortStableFunc(c.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
+		slices.SortStableFunc(c.Loops,
+			func(a, b Loop) int { return slices.Compare(a.Nodes, b.Nodes) })
 	}
 	slices.SortFunc(all, func(a, b *Cluster) int {
 		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Group, b.Group))
@@ -179,6 +182,7 @@ func (c *Cluster) add(a *control.ProcessAnswer, before *control.Status) {
 		put(r.ID, "client", choose(r.Stopped, "has stopped", "submits"), 0, 0,
 			rate(r.Counters.Delivered, before.Clients[i].Counters.Delivered))
 	}
+	c.addLoops(a, before, rate)
 }
 
 func choose(first bool, a, b string) string {

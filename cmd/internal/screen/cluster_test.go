@@ -140,7 +140,8 @@ func TestScreen(t *testing.T) {
 		t.Errorf("a process is not there: %v, %v", whole, err)
 	}
 	last := -1
-	for _, text := range []string{"! none: ", "cluster 0x7, group 1\n! node-1: a\n! node-1: b\n",
+	for _, text := range []string{"! none: ",
+		"cluster 0x7, group 1\n! nodes 1, 5: a\n! nodes 1, 5: b\n",
 		"node 1 leads by ballot", "acceptor  votes",
 		"2 narrow 30ms 29ms 9000 800 0 4.0% 1252 node-1", "3 never heard"} {
 		at := strings.Index(strings.Join(strings.Fields(out.String()), " "),

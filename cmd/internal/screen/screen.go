@@ -87,11 +87,7 @@ func (c *Cluster) text(b *strings.Builder) {
 		fmt.Fprintf(b, "%v: %s\n", c.Verdict, c.Headline)
 	}
 	for _, t := range c.Trouble {
-		names := make([]string, len(t.Sources))
-		for i, source := range t.Sources {
-			names[i] = short(source)
-		}
-		fmt.Fprintf(b, "! %s: %s\n", strings.Join(names, ", "), t.Text)
+		fmt.Fprintf(b, "! %s: %s\n", c.nameOf(t.Sources), t.Text)
 	}
 	b.WriteByte('\n')
 	if c.Cluster == "" {
@@ -99,6 +95,9 @@ func (c *Cluster) text(b *strings.Builder) {
 	}
 	c.writeLeader(b)
 	c.writeNodes(b)
+	if len(c.Loops) > 0 {
+		c.writeLoops(b)
+	}
 	if len(c.Links) > 0 {
 		c.writeLinks(b)
 	}
@@ -151,6 +150,38 @@ func (c *Cluster) writeLinks(b *strings.Builder) {
 	}
 	w.Flush()
 	b.WriteByte('\n')
+}
+
+// nodesOf returns the ids of the nodes of some processes, ascending.
+func (c *Cluster) nodesOf(sources ...string) (ids []paxos.NodeID) {
+	for _, n := range c.Nodes {
+		if slices.Contains(sources, n.Source) {
+			ids = append(ids, n.ID)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// nameOf names processes by their nodes: "nodes 1, 2, 3". One that does not answer has none, and
+// goes by its socket.
+func (c *Cluster) nameOf(sources []string) string {
+	switch ids := c.nodesOf(sources...); len(ids) {
+	case 0:
+		names := make([]string, len(sources))
+		for i, source := range sources {
+			names[i] = short(source)
+		}
+		return strings.Join(names, ", ")
+	case 1:
+		return fmt.Sprint("node ", ids[0])
+	default:
+		return "nodes " + joinIDs(ids, ", ")
+	}
+}
+
+func joinIDs(ids []paxos.NodeID, separator string) string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", separator)
 }
 
 // firstNodeOf returns the lowest node id of a process.
