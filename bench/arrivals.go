@@ -142,15 +142,21 @@ func (l *Load) submitDue(now paxos.Time) {
 		if l.Notes != nil {
 			l.Notes.due(valueID{uint64(e.id.Client), sequence}, due)
 		}
-		a.advance()
-		if due >= l.account.From {
-			record(a.late, min(now-due, highestNs), 1)
-			if due <= a.fullAt {
-				a.waited++
-			}
-		}
+		a.submitted(due, now, l.account.From)
 		if e.missing > 0 {
 			l.wait(e, s)
+		}
+	}
+}
+
+// submitted goes on to the next time, after the value that was due has been submitted now. The
+// measurement begins at from.
+func (a *arrivals) submitted(due, now, from paxos.Time) {
+	a.advance()
+	if due >= from {
+		record(a.late, min(now-due, highestNs), 1)
+		if due <= a.fullAt {
+			a.waited++
 		}
 	}
 }

@@ -109,7 +109,7 @@ func TestOpenLoopTellsWhatItIsBehind(t *testing.T) {
 		if err := report.Text(&b); err != nil {
 			t.Fatal(err)
 		}
-		for _, want := range []string{"open loop: 8,000,000 values/s due, " + spread,
+		for _, want := range []string{"open loop: 8,000,000 values/s offered, " + spread,
 			"were due and never submitted", "lower bound", "late submit", "values waited"} {
 			if !strings.Contains(b.String(), want) {
 				t.Errorf("%q is missing in:\n%s", want, b.String())

@@ -75,7 +75,24 @@ func (s *Scenario) columns(points []*Point) []column {
 	default:
 		columns = append(columns, rate, p50, p99, p999)
 	}
-	return append(columns, occasionalColumns(points, name != "peers")...)
+	columns = append(columns, occasionalColumns(points, name != "peers")...)
+	if s.IsOfClient() {
+		columns = append(columns, faultColumns(points)...)
+	}
+	return columns
+}
+
+// faultColumns returns the columns of pauses and of the NICs' drops, if any point has some.
+func faultColumns(points []*Point) (columns []column) {
+	if slices.ContainsFunc(points, func(p *Point) bool { return p.pausesCell() != "0" }) {
+		columns = append(columns, column{head: "pauses (total)", cell: (*Point).pausesCell})
+	}
+	if slices.ContainsFunc(points, func(p *Point) bool { return p.nicDrops() > 0 }) {
+		columns = append(columns, column{head: "NIC drops", cell: func(p *Point) string {
+			return grouped(float64(p.nicDrops()))
+		}})
+	}
+	return columns
 }
 
 // Rate returns the values/s of a run.
@@ -189,8 +206,8 @@ func occasionalColumns(points []*Point, floor bool) (columns []column) {
 		}
 	}
 	add(func(r *Run) bool { return floor && r.Wire != nil },
-		median("floor µs", decimals, func(r *Run) float64 { return r.wire().FloorUs }),
-		median("ratio", decimals, func(r *Run) float64 { return r.wire().RatioFloor }))
+		median("echo µs", decimals, func(r *Run) float64 { return r.wire().FloorUs }),
+		median("p50 / echo", decimals, func(r *Run) float64 { return r.wire().RatioFloor }))
 	add(func(r *Run) bool { return !floor && r.Figures[TrimmedMB] > 0 },
 		median("trimmed MB", whole,
 			func(r *Run) float64 { return cmp.Or(r.Figures[TrimmedMB], math.NaN()) }))

@@ -64,6 +64,9 @@ func (c *Config) sockets() string {
 	if c.MTU != 0 {
 		text += fmt.Sprintf(" (joined %s, MTU %d)", c.Joined, c.MTU)
 	}
+	if c.SharedMemory {
+		text += ", and shared memory"
+	}
 	if c.Segmented {
 		text += ", segmented"
 	}

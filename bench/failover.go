@@ -5,6 +5,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"wirepaxos/paxos/cluster"
 )
 
 // The roles into which faults are injected.
@@ -145,6 +147,31 @@ func (r *Report) FailoverPoint(name, series string, c Config) (FailoverPoint, er
 		Values: r.Values, StealPercent: r.StealPercent,
 		Problems: run.Problems,
 	}, nil
+}
+
+// WithFailovers returns the failovers that happened during a client's only run, as a point.
+func (p *Point) WithFailovers(list []Failover, t cluster.Timing) (FailoverPoint, error) {
+	run := &p.Runs[0]
+	r := Report{Values: run.Values, Equal: true, Problems: run.Problems, measured: newHistogram(),
+		HeartbeatMs: float64(t.Heartbeat) / 1e6, LeaderTimeoutMs: float64(t.LeaderTimeout) / 1e6}
+	r.StealPercent = run.StealPercent
+	r.TakeFailovers(list, len(list))
+	f, err := r.FailoverPoint(p.Series+", pauses", p.Series, p.Config)
+	f.Config = p.Config
+	return f, err
+}
+
+// killRows returns the table of the kills on real machines. Their clocks differ, so it has only
+// what the client saw.
+func (s *Scenario) killRows() [][]string {
+	rows := [][]string{{"leader killed", "kills", "leader timeout ms", "pause ms: shortest",
+		"median", "longest"}}
+	for i := range s.Failovers {
+		p := &s.Failovers[i]
+		rows = append(rows, []string{p.Series, fmt.Sprint(p.Kills), fmt.Sprint(p.LeaderTimeoutMs),
+			decimals(p.OutageMs.Min), decimals(p.OutageMs.Median), decimals(p.OutageMs.Max)})
+	}
+	return rows
 }
 
 // FailoverText writes the report of a run with failovers: what ran where, and how long no value was

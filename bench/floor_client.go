@@ -10,6 +10,7 @@ import (
 
 	"wirepaxos/dataplane"
 	"wirepaxos/internal/sys"
+	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/loopsurvey"
 )
 
@@ -19,7 +20,7 @@ const FloorSystem = "floor"
 // maxFloorLoss is the share of its bytes that a run may lose. Lost bytes count as delivered.
 const maxFloorLoss = 0.01
 
-// FloorClient is the closed-loop client of the no-protocol baseline. It implements dataplane.Task.
+// FloorClient is the client of the no-protocol baseline. It implements dataplane.Task.
 type FloorClient struct {
 	Clock  func() int64              // as in Echo
 	Survey func() *loopsurvey.Survey // as in FloorReplica
@@ -43,28 +44,50 @@ type FloorClient struct {
 	submitted, finished int64   // values
 	times               []int64 // ring: when each outstanding value was submitted
 	account             *Account
+
+	arrivals *arrivals     // nil: a closed loop
+	endedAt  int64         // when an open loop submitted for the last time; 0: not yet
+	follower *FloorReplica // nil: none shares the client's port
 }
 
 type floorProgress struct {
 	answer                 uint32 // frame kind of the replica's last answer
 	acked, received, cpuNs int64
 	before, after          *loopsurvey.Survey
+	text                   []byte // the parts of a survey that have arrived
 }
 
-// NewFloorClient makes the client of two replicas or more, the leader first. cfg is a valid closed
-// loop with a duration; its ReadyNs bounds every wait. At the end it calls done, on the loop.
-func NewFloorClient(cfg LoadConfig, port dataplane.Port, replicas []dataplane.Peer,
-	done func()) *FloorClient {
-	c := &FloorClient{
-		cfg: cfg, port: floorPort{Port: port, run: rand.Uint32() | 1}, peers: replicas, done: done,
+// NewFloorClient makes the client of some replicas, the leader first. cfg is a valid load with a
+// duration; its ReadyNs bounds every wait. Unless batches is set, each value and each
+// acknowledgement has a frame of its own. At the end it calls done, on the loop.
+func NewFloorClient(cfg LoadConfig, batches bool, port dataplane.Port, replicas []dataplane.Peer,
+	done func()) (c *FloorClient, err error) {
+	c = &FloorClient{
+		cfg: cfg, port: floorPort{Port: port, run: rand.Uint32() | 1, unbatched: !batches},
+		peers: replicas, done: done,
 		replicas: make([]floorProgress, len(replicas)), stream: floorStream{peer: replicas[0]},
 		times: make([]int64, cfg.Sessions*cfg.Outstanding), account: NewAccount(0),
 		awaited: floorAnswer, window: math.MaxInt32,
 	}
 	if p, ok := port.(interface{ RxCapacity() int }); ok { // assume that replicas have the same
-		c.window = max(int64(p.RxCapacity()/2)*c.port.maxPayload(), int64(cfg.Size))
+		frames, bytes := int64(p.RxCapacity()/2), c.port.maxPayload()
+		if !batches || cfg.Rate != 0 { // each value may have a frame, and one from each follower
+			frames, bytes = frames/int64(len(replicas)), min(bytes, int64(cfg.Size))
+		}
+		c.window = max(frames*bytes, int64(cfg.Size))
 	}
-	return c
+	if cfg.Rate != 0 {
+		c.arrivals, err = newArrivals(&cfg)
+	}
+	return c, err
+}
+
+// AddFollower adds a follower that shares the client's port and loop, as replicas on the client's
+// machine do. It acknowledges without a frame. Call it before the first Cycle.
+func (c *FloorClient) AddFollower() *FloorReplica {
+	c.follower = &FloorReplica{}
+	c.replicas = append(c.replicas, floorProgress{answer: floorLastAnswer})
+	return c.follower
 }
 
 // Cycle receives acknowledgements and sends new values.
@@ -94,13 +117,19 @@ func (c *FloorClient) Deadline() int64 {
 	if c.stream.unsent > 0 {
 		return 0
 	}
-	return c.retryAt
+	switch {
+	case c.arrivals == nil || c.awaited != floorAck:
+		return c.retryAt
+	case c.submitted == c.finished:
+		return c.nextDue()
+	}
+	return min(c.retryAt, c.nextDue())
 }
 
 // Stop ends the measurement early, and waits two seconds at most for each further answer. Call it
 // on the loop.
 func (c *FloorClient) Stop() {
-	c.until, c.cfg.ReadyNs = 0, min(c.cfg.ReadyNs, 2e9)
+	c.until, c.cfg.ReadyNs = min(c.until, c.heard), min(c.cfg.ReadyNs, 2e9)
 	if c.account.Values() == 0 {
 		c.done()
 	}
@@ -110,31 +139,54 @@ func (c *FloorClient) receive() int {
 	frames := c.port.rx[:c.port.RxBurst(c.port.rx[:])]
 	for i := range frames {
 		h, at := readFloorHeader(frames[i].Data), slices.Index(c.peers, frames[i].Peer)
-		if at < 0 || h.run != c.port.run || h.kind != c.awaited {
+		if at < 0 || h.run != c.port.run { // also a frame that is too short
 			continue
 		}
-		r := &c.replicas[at]
+		r, payload := &c.replicas[at], frames[i].Data[floorHeaderLen:][:h.length]
 		switch {
+		case h.kind == floorData && c.follower != nil && h.extra > 0:
+			c.follower.take(h)
+		case h.kind == floorSurveyPart:
+			r.takePart(h, payload)
+		case h.kind != c.awaited:
 		case h.kind == floorAck:
 			r.acked = max(r.acked, h.offset)
-		case h.kind == floorAnswer:
-			r.answer, r.cpuNs = h.kind, h.extra
-			r.before = parseSurvey(frames[i].Data, h)
-		case r.answer != floorLastAnswer:
-			r.answer, r.cpuNs, r.received = h.kind, h.extra-r.cpuNs, h.offset
-			r.after = parseSurvey(frames[i].Data, h)
+		case r.answer != h.kind:
+			r.takeAnswer(h, payload)
 		}
 	}
 	c.port.Free(frames)
+	if f := c.follower; f != nil {
+		own := &c.replicas[len(c.peers)]
+		own.acked, own.received = f.stored(), f.received
+		f.store()
+	}
 	return len(frames)
 }
 
-// parseSurvey returns the survey in an answer, or nil.
-func parseSurvey(frame []byte, h floorHeader) (s *loopsurvey.Survey) {
-	if json.Unmarshal(frame[floorHeaderLen:][:h.length], &s) != nil {
-		return nil
+// takePart keeps a part of a survey, unless an earlier part was lost.
+func (r *floorProgress) takePart(h floorHeader, part []byte) {
+	if h.offset == 0 || h.offset == int64(len(r.text)) {
+		r.text = append(r.text[:h.offset], part...)
 	}
-	return s
+}
+
+// takeAnswer takes the answer to a query, which has the last part of a survey. It ignores the
+// answer if another part is missing, so that the query is repeated.
+func (r *floorProgress) takeAnswer(h floorHeader, part []byte) {
+	var s *loopsurvey.Survey
+	text := append(r.text, part...)
+	r.text = nil
+	if len(text) > 0 && json.Unmarshal(text, &s) != nil {
+		return
+	}
+	r.answer = h.kind
+	if h.kind == floorAnswer {
+		r.before, r.cpuNs = s, h.extra
+		return
+	}
+	r.after, r.cpuNs = s, h.extra-r.cpuNs
+	r.received = h.offset
 }
 
 func (c *FloorClient) survey() *loopsurvey.Survey {
@@ -148,16 +200,26 @@ func (c *FloorClient) survey() *loopsurvey.Survey {
 func (c *FloorClient) query(now int64) {
 	silent := func(r floorProgress) bool { return r.answer != c.awaited }
 	switch {
-	case slices.ContainsFunc(c.replicas, silent):
+	case slices.ContainsFunc(c.replicas[:len(c.peers)], silent):
 		if now < c.retryAt {
 			return
 		}
 		c.retryAt = now + floorRetryNs
+		query := floorHeader{kind: c.awaited - 1} // a query's kind is one less
+		if c.port.unbatched {
+			query.extra = floorUnbatched
+		}
 		for _, peer := range c.peers {
-			c.port.send(peer, floorHeader{kind: c.awaited - 1}) // a query's kind is one less
+			c.port.send(peer, query)
 		}
 	case c.awaited == floorAnswer:
 		c.before = c.survey()
+		if c.Clock != nil { // the NIC's counters may have taken milliseconds
+			now = c.Clock()
+		}
+		if c.arrivals != nil {
+			c.arrivals.start(now)
+		}
 		c.awaited, c.cpuNs, c.heard = floorAck, sys.ProcessCPUNs(), now
 		c.account.From, c.until = now+c.cfg.WarmupNs, now+c.cfg.WarmupNs+c.cfg.DurationNs
 	default:
@@ -167,8 +229,7 @@ func (c *FloorClient) query(now int64) {
 	}
 }
 
-// load records the values that are done, and submits as many new ones. If a stall
-// covers the whole measurement, the measurement is extended until it has one value.
+// load records the values that are done, and sends new ones.
 func (c *FloorClient) load(now int64) (work int) {
 	size, places, acked := int64(c.cfg.Size), int64(len(c.times)), c.sent
 	for _, r := range c.replicas[1:] {
@@ -183,13 +244,12 @@ func (c *FloorClient) load(now int64) (work int) {
 		c.account.Answer(c.times[c.finished%places], now, 1)
 		c.heard, c.retryAt = now, now+floorRetryNs
 	}
-	if now < c.until || c.account.Values() == 0 {
-		for ; c.submitted-c.finished < places; c.submitted++ {
-			c.times[c.submitted%places] = now
-		}
-	}
+	more := c.submit(now)
 	if c.finished == c.submitted {
-		c.awaited, c.retryAt = floorLastAnswer, now
+		c.heard = now
+		if !more {
+			c.awaited, c.retryAt = floorLastAnswer, now
+		}
 		return 0
 	}
 	if now >= c.retryAt {
@@ -198,6 +258,19 @@ func (c *FloorClient) load(now int64) (work int) {
 	end := min(c.submitted*size, acked+c.window)
 	c.stream.unsent, c.sent = c.stream.unsent+end-c.sent, end
 	return c.port.push(&c.stream, end, size)
+}
+
+// submit submits values, and reports whether more will follow. If a stall covers the whole
+// measurement of a closed loop, the measurement is extended until it has one value.
+func (c *FloorClient) submit(now int64) (more bool) {
+	if c.arrivals != nil {
+		return c.submitOpen(now)
+	}
+	more = now < c.until || c.account.Values() == 0
+	for places := int64(len(c.times)); more && c.submitted-c.finished < places; c.submitted++ {
+		c.times[c.submitted%places] = now
+	}
+	return more
 }
 
 func (c *FloorClient) majorityHas(offset int64) bool {
@@ -214,6 +287,7 @@ func (c *FloorClient) majorityHas(offset int64) bool {
 // The CPU time is that of all processes, and includes the warm-up.
 func (c *FloorClient) Report(names []string) (*Report, error) {
 	cpuNs, received := c.cpuNs, c.sent
+	names = append(slices.Clip(names), "this process") // for a follower on its loop
 	for i, r := range c.replicas {
 		switch {
 		case c.awaited == floorAck && i > 0 && r.acked < c.sent:
@@ -227,7 +301,11 @@ func (c *FloorClient) Report(names []string) (*Report, error) {
 	}
 	result := ClientResult{Size: c.cfg.Size, Clients: c.cfg.Sessions,
 		Outstanding: c.cfg.Outstanding, DurationNs: c.account.DurationNs(c.until)}
-	if err := c.account.Fill(&result, len(c.times)); err != nil {
+	fill := c.fillOpen
+	if c.arrivals == nil {
+		fill = func(r *ClientResult) error { return c.account.Fill(r, len(c.times)) }
+	}
+	if err := fill(&result); err != nil {
 		return nil, err
 	}
 	m, err := Merge([]ClientResult{result})
@@ -237,9 +315,15 @@ func (c *FloorClient) Report(names []string) (*Report, error) {
 	info := c.port.Info()
 	r := &Report{Transport: info.Transport, Mode: info.Mode, Link: info.Link, Equal: true,
 		Acceptors: len(c.replicas), WireHops: 3}
+	if len(c.peers) == 1 { // the only follower is on the client's loop
+		r.WireHops--
+	}
+	if c.port.unbatched {
+		r.Batch = string(cluster.BatchOff)
+	}
 	r.TakeClients(&m)
 	var nodes []Node
-	for i, p := range c.replicas {
+	for i, p := range c.replicas[:len(c.peers)] {
 		name, _, _ := strings.Cut(names[i], " (") // without its address
 		nodes = append(nodes, NewNode(name, p.before, p.after, uint64(c.finished)))
 	}
@@ -260,6 +344,7 @@ func (c *FloorClient) Report(names []string) (*Report, error) {
 func (r *Report) FloorText() string {
 	var b strings.Builder
 	list(&b, "the floor over "+r.Transport, named("mode", r.Mode), count(r.Acceptors, "replica"),
+		named("batch", r.Batch),
 		fmt.Sprintf("%d outstanding, %d-byte values", r.Clients*r.Outstanding, r.ValueSize))
 	r.throughput(&b)
 	fmt.Fprintf(&b, "CPU time   %14s   µs a value, of all processes\n\n",

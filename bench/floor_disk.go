@@ -22,7 +22,7 @@ const floorSegment, floorMaxWrite = 16 << 20, 1 << 20
 type floorDisk struct {
 	wanted, written atomic.Int64 // bytes
 	bell            int          // an eventfd
-	base, acked     int64        // wanted when the run began; of the run
+	base            int64        // wanted when the run began
 }
 
 // Durable makes the replica acknowledge only what it has written to a file below dir. Call it

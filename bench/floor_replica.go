@@ -28,6 +28,7 @@ type FloorReplica struct {
 
 	client              dataplane.Peer
 	size, end, received int64 // bytes
+	acked               int64 // the offset of the last acknowledgement
 	ackDue              bool
 }
 
@@ -62,23 +63,45 @@ func (r *FloorReplica) Cycle(now int64) (work int) {
 	for i := range r.followers {
 		work += r.port.push(&r.followers[i], r.end, r.size)
 	}
-	acked := r.end
-	if d := r.disk; d != nil {
-		acked = max(0, d.written.Load()-d.base)
-		r.ackDue, d.acked = r.ackDue || acked > d.acked, acked
-	}
-	if r.ackDue {
-		r.ackDue = !r.port.send(r.client, floorHeader{kind: floorAck, offset: acked})
-	}
+	r.acknowledge()
 	r.port.Flush()
-	if r.disk != nil && r.size > 0 {
-		r.disk.want(r.disk.base + r.end/r.size*r.size) // whole values
-	}
+	r.store()
 	if now >= r.doneAt {
 		r.doneAt = math.MaxInt64
 		r.done()
 	}
 	return work + len(frames)
+}
+
+// stored returns the offset up to which the replica may acknowledge.
+func (r *FloorReplica) stored() int64 {
+	if d := r.disk; d != nil {
+		return max(0, d.written.Load()-d.base)
+	}
+	return r.end
+}
+
+// store asks the disk, if there is one, to write the whole values that have arrived.
+func (r *FloorReplica) store() {
+	if r.disk != nil && r.size > 0 {
+		r.disk.want(r.disk.base + r.end/r.size*r.size)
+	}
+}
+
+// acknowledge sends the acknowledgements that are due, as far as the port takes them.
+func (r *FloorReplica) acknowledge() {
+	stored := r.stored()
+	r.ackDue = r.ackDue || (r.disk != nil && stored > r.acked)
+	for r.ackDue {
+		next := stored
+		if r.port.unbatched {
+			next = min(stored, r.acked+r.size)
+		}
+		if !r.port.send(r.client, floorHeader{kind: floorAck, offset: next}) {
+			return
+		}
+		r.acked, r.ackDue = next, next < stored
+	}
 }
 
 func (r *FloorReplica) answer(now int64, f *dataplane.Frame, h floorHeader) {
@@ -87,12 +110,13 @@ func (r *FloorReplica) answer(now int64, f *dataplane.Frame, h floorHeader) {
 	}
 	if h.run != r.port.run {
 		r.port.run, r.client, r.end, r.received = h.run, f.Peer, 0, 0
+		r.port.unbatched, r.acked = h.extra == floorUnbatched, 0
 		r.doneAt = math.MaxInt64 // the next step of a sweep
 		for i := range r.followers {
 			r.followers[i].unsent = 0
 		}
 		if d := r.disk; d != nil {
-			d.base, d.acked = d.wanted.Load(), 0
+			d.base = d.wanted.Load()
 		}
 	}
 	kind := floorAnswer
@@ -102,12 +126,15 @@ func (r *FloorReplica) answer(now int64, f *dataplane.Frame, h floorHeader) {
 	if r.Survey != nil && h != r.surveyed {
 		r.surveyed = h
 		r.survey, _ = json.Marshal(r.Survey()) // it has only integers and strings
-		if int64(len(r.survey)) > r.port.maxPayload() {
-			r.survey = nil
-		}
 	}
-	r.port.send(f.Peer, floorHeader{kind: kind, length: int64(len(r.survey)), offset: r.received,
-		extra: sys.ProcessCPUNs()}, r.survey...)
+	rest, size := r.survey, r.port.maxPayload()
+	for at := int64(0); int64(len(rest)) > size; at += size {
+		part := floorHeader{kind: floorSurveyPart, length: size, offset: at}
+		r.port.send(f.Peer, part, rest[:size]...)
+		rest = rest[size:]
+	}
+	r.port.send(f.Peer, floorHeader{kind: kind, length: int64(len(rest)), offset: r.received,
+		extra: sys.ProcessCPUNs()}, rest...)
 }
 
 func (r *FloorReplica) take(h floorHeader) {
@@ -128,6 +155,9 @@ func (r *FloorReplica) Deadline() int64 {
 		if s.unsent > 0 {
 			return 0
 		}
+	}
+	if r.ackDue { // the port was full
+		return 0
 	}
 	return r.doneAt
 }

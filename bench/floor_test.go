@@ -16,6 +16,7 @@ const floorHopNs = 100_000
 
 // floorRig has three replicas, at addresses 0 to 2, and a client in virtual time.
 type floorRig struct {
+	t            *testing.T
 	net          *simwire.Net
 	ports        []dataplane.Port
 	replicas     []*FloorReplica
@@ -30,7 +31,7 @@ type smallRing struct{ dataplane.Port }
 func (smallRing) RxCapacity() int { return 128 }
 
 func newFloorRig(t *testing.T, size, outstanding int) *floorRig {
-	r := &floorRig{net: simwire.New(simwire.Config{Queue: smallRing{}.RxCapacity()})}
+	r := &floorRig{t: t, net: simwire.New(simwire.Config{Queue: smallRing{}.RxCapacity()})}
 	r.net.SetAllFaults(simwire.Faults{DelayNs: floorHopNs})
 	var all []simwire.Address
 	for _, name := range []string{"a", "b", "c", "client"} {
@@ -54,8 +55,16 @@ func newFloorRig(t *testing.T, size, outstanding int) *floorRig {
 func (r *floorRig) load(size, outstanding int) {
 	cfg := LoadConfig{Sessions: 1, Outstanding: outstanding, Size: size, WarmupNs: 30 * floorHopNs,
 		DurationNs: 3000 * floorHopNs, ReadyNs: 2e9}
+	r.start(cfg, true, 0, 1, 2)
+}
+
+func (r *floorRig) start(cfg LoadConfig, batches bool, replicas ...dataplane.Peer) {
 	r.over = 0
-	r.client = NewFloorClient(cfg, r.ports[3], []dataplane.Peer{0, 1, 2}, func() { r.over++ })
+	var err error
+	r.client, err = NewFloorClient(cfg, batches, r.ports[3], replicas, func() { r.over++ })
+	if err != nil {
+		r.t.Fatal(err)
+	}
 }
 
 func (r *floorRig) step(hops int) {
@@ -176,5 +185,69 @@ func TestFloorSweep(t *testing.T) {
 	}
 	if r.served != 0 {
 		t.Errorf("replicas ended %d times", r.served)
+	}
+}
+
+func TestUnbatchedFloorHasAFrameForEachValue(t *testing.T) {
+	r := newFloorRig(t, 64, 16)
+	r.start(r.client.cfg, false, 0, 1, 2)
+	got, err := r.finish()
+	if err != nil || got.Batch != "off" || got.Problems != nil {
+		t.Fatalf("%+v, %v", got, err)
+	}
+	const queries = 2
+	values := got.Costs.Values
+	for i, want := range []uint64{2*values + queries, values + queries, values + queries,
+		values + 3*queries} {
+		if sent := r.ports[i].Counters().TxFrames; sent != want {
+			t.Errorf("port %d sent %d frames for %d values, want %d", i, sent, values, want)
+		}
+	}
+}
+
+// At most four values are in flight for three hops, which allows 13,333 values/s.
+func TestFloorInAnOpenLoop(t *testing.T) {
+	for rate, behind := range map[float64]bool{5000: false, 20000: true} {
+		r := newFloorRig(t, 64, 4)
+		cfg := r.client.cfg
+		cfg.Rate, cfg.Arrivals = rate, "constant"
+		r.start(cfg, true, 0, 1, 2)
+		r.step(100)
+		if n := testing.AllocsPerRun(10, func() { r.step(10) }); n != 0 {
+			t.Errorf("%v allocations", n)
+		}
+		got, err := r.finish()
+		if err != nil || got.RatePerS != rate || got.Values+got.Behind != uint64(0.3*rate) {
+			t.Fatalf("%v values/s: %+v, %v", rate, got, err)
+		}
+		if (got.Behind > 0) != behind || (got.LatencyUs.P50 > 1000) != behind {
+			t.Errorf("%v values/s: %d are behind, and the latencies are %+v", rate, got.Behind,
+				got.LatencyUs)
+		}
+	}
+}
+
+func TestFloorWithAFollowerOnTheClientsLoop(t *testing.T) {
+	r := newFloorRig(t, 64, 1)
+	const client = 2 // among the leader's peers
+	r.replicas[0] = NewFloorReplica(r.ports[0], []dataplane.Peer{client}, false, func() {})
+	r.start(r.client.cfg, true, 0)
+	r.client.AddFollower()
+	for r.over == 0 {
+		r.step(1)
+	}
+	got, err := r.client.Report([]string{"a"})
+	if err != nil || got.WireHops != 2 || int(got.LatencyUs.Max) != 200 || got.Problems != nil {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+func TestFloorSurveyMayExceedAFrame(t *testing.T) {
+	r, s := newFloorRig(t, 64, 1), &loopsurvey.Survey{}
+	s.Setup.Note = strings.Repeat("long ", 1000)
+	r.replicas[1].Survey = func() *loopsurvey.Survey { return s }
+	got, err := r.finish()
+	if err != nil || got.Nodes[1].Setup == nil || got.Nodes[1].Setup.Note != s.Setup.Note {
+		t.Errorf("%+v, %v", got, err)
 	}
 }

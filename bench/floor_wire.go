@@ -15,7 +15,11 @@ import (
 //  4. Each follower acknowledges to the client. A value is done when all of them have.
 //  5. A last query collects the bytes received and the CPU time.
 //
-// The answers to both queries have the replica's loopsurvey.Survey, as JSON.
+// The answers to both queries have the replica's loopsurvey.Survey, as JSON. If it exceeds a frame,
+// its first parts precede the answer.
+//
+// Without batching, each value and each acknowledgement has a frame of its own, as in a cluster
+// with batch = "off". The client's queries tell the replicas.
 //
 // Nobody writes, reads or stores a value. Lost bytes are counted, and not sent again.
 //
@@ -30,19 +34,21 @@ const (
 	floorAnswer
 	floorLastQuery
 	floorLastAnswer
+	floorSurveyPart
 )
 
 const (
 	floorHeaderLen = 28
 	floorBurst     = 64
 	floorRetryNs   = 50e6 // between two queries or probes
+	floorUnbatched = 1    // the extra of a query
 )
 
 // floorHeader begins every frame.
 type floorHeader struct {
 	kind, run uint32
 	length    int64 // of the payload
-	offset    int64 // data, ack: the end of the stream so far; answer: bytes received
+	offset    int64 // data, ack: the stream's end so far; answer: bytes received; part: its start
 	extra     int64 // data: bytes of a value; answer: CPU time in ns
 }
 
@@ -59,9 +65,10 @@ func readFloorHeader(b []byte) floorHeader {
 // floorPort sends the frames of one run.
 type floorPort struct {
 	dataplane.Port
-	run uint32
-	rx  [floorBurst]dataplane.Frame
-	tx  [1]dataplane.Frame
+	unbatched bool
+	run       uint32
+	rx        [floorBurst]dataplane.Frame
+	tx        [1]dataplane.Frame
 }
 
 func (p *floorPort) maxPayload() int64 { return int64(min(p.MTU(), paxos.MaxMTU) - floorHeaderLen) }
@@ -97,6 +104,9 @@ type floorStream struct {
 func (p *floorPort) push(s *floorStream, end, size int64) (frames int) {
 	for ; frames < floorBurst && (s.unsent > 0 || s.probe); frames++ {
 		n := min(s.unsent, p.maxPayload())
+		if p.unbatched {
+			n = min(n, size-(end-s.unsent)%size) // up to the end of a value
+		}
 		h := floorHeader{kind: floorData, length: n, offset: end - s.unsent + n, extra: size}
 		if !p.send(s.peer, h) {
 			break

@@ -165,16 +165,11 @@ func nodeDifferences(nodes []Node) (lines []string) {
 	return lines
 }
 
-// Differences says in which settings the series of a client's files differ, or the nodes of one.
-// A report shows these sentences before any figure.
-func (s *Scenario) Differences() (lines []string) {
-	if !s.IsOfClient() {
-		return nil
-	}
-	all := s.bySeries()
+// setupDifferences returns a sentence for each label on which the series differ.
+func (s *Scenario) setupDifferences() (lines []string) {
 	for _, l := range labels {
 		var h holders
-		for _, points := range all {
+		for _, points := range s.bySeries() {
 			if l.ofFile != nil {
 				h.add(l.ofFile(&points[0].Config), points[0].Series)
 			}
@@ -182,6 +177,18 @@ func (s *Scenario) Differences() (lines []string) {
 		if len(h.values) > 1 {
 			lines = append(lines, fmt.Sprintf("The set-ups differ in %s: %v.", l.name, &h))
 		}
+	}
+	return lines
+}
+
+// Differences says in which settings the series of a client's files differ, or the nodes of one.
+// A report shows these sentences before any figure.
+func (s *Scenario) Differences() (lines []string) {
+	if !s.IsOfClient() {
+		return nil
+	}
+	for _, part := range s.BySize() {
+		lines = append(lines, part.setupDifferences()...)
 	}
 	var within holders
 	for _, r := range s.surveyed() {

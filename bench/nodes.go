@@ -105,18 +105,22 @@ func setupRows(title string, nodes []Node) [][]string {
 	})
 }
 
-// activityRows says where the time went.
+// activityRows says where the time went, and which way the frames took.
 func activityRows(title string, nodes []Node) [][]string {
-	head := []string{title, "busy", "µs/value", "max pause µs", "drops", "resent", "slow path"}
+	head := []string{title, "busy", "µs/value", "max pause µs", "drops", "resent", "frames came by"}
 	return nodeRows(head, nodes, func(n *Node) []string {
 		a := n.Activity
 		if a == nil {
 			return nil
 		}
+		drops := grouped(float64(a.Drops))
+		if n.nicDrops() > 0 {
+			drops += ", NIC " + grouped(float64(n.nicDrops()))
+		}
 		return []string{percent(shareOf(a.BusyNs, a.Ns)),
 			fine(shareOf(a.BusyNs, int64(n.Values+n.OtherValues)) / 1e3),
-			decimals(float64(a.LongestPauseNs) / 1e3), grouped(float64(a.Drops)),
-			grouped(float64(a.Retransmissions)), grouped(float64(a.Slow))}
+			decimals(float64(a.LongestPauseNs) / 1e3), drops,
+			grouped(float64(a.Retransmissions)), n.pathsText()}
 	})
 }
 
@@ -128,16 +132,22 @@ func (r *Report) nodesText(b *strings.Builder) {
 		return
 	}
 	for _, rows := range [][][]string{setupRows("set-up", r.Nodes),
-		activityRows("in the run", r.Nodes)} {
-		writeTable(b, rows)
-		b.WriteByte('\n')
+		activityRows("in the run", r.Nodes), r.counterRows()} {
+		if len(rows) > 1 {
+			writeTable(b, rows)
+			b.WriteByte('\n')
+		}
 	}
 	r.warningsText(b)
 }
 
 func (r *Report) warningsText(b *strings.Builder) {
-	for _, w := range warningsOf([]surveyed{{nodes: r.Nodes}}) {
+	runs := []surveyed{{nodes: r.Nodes}}
+	for _, w := range warningsOf(runs) {
 		b.WriteString(wrapped("warning   ", w.text, 80))
+	}
+	for _, line := range sharedLoops(runs) {
+		b.WriteString(wrapped("note      ", line, 80))
 	}
 }
 
@@ -147,9 +157,9 @@ func (r *Report) differencesText(b *strings.Builder) {
 	}
 }
 
-// nodeTables returns for each series its set-up, and its activity under the first load and at the
+// NodeTables returns for each series its set-up, and its activity under the first load and at the
 // highest rate.
-func (s *Scenario) nodeTables() (tables [][][]string) {
+func (s *Scenario) NodeTables() (tables [][][]string) {
 	rate := func(p *Point) float64 { return p.Sound().Over((*Run).Rate).Median }
 	for _, points := range s.bySeries() {
 		if len(points[0].Nodes) == 0 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Setup is one series of a client's scenario: the steps of a sweep, or a single run. Its points
@@ -12,6 +13,8 @@ import (
 type Setup struct {
 	Name        string
 	First, Peak *Point // under the lightest load, and with the highest rate
+
+	points []*Point
 }
 
 // Setups returns the series that have any run that passed the check.
@@ -23,7 +26,9 @@ func (s *Scenario) Setups() (all []Setup) {
 		if len(all) == 0 || all[len(all)-1].Name != p.Series {
 			all = append(all, Setup{Name: p.Series, First: p, Peak: p})
 		}
-		if last := &all[len(all)-1]; p.Over((*Run).Rate).Median > last.rate().Median {
+		last := &all[len(all)-1]
+		last.points = append(last.points, p)
+		if p.Over((*Run).Rate).Median > last.rate().Median {
 			last.Peak = p
 		}
 	}
@@ -35,8 +40,12 @@ func (s *Setup) rate() Spread    { return s.Peak.Over((*Run).Rate) }
 
 // Line returns the latency under the lightest load and the highest rate, in one line.
 func (s *Setup) Line() string {
-	return fmt.Sprintf("p50 %v µs with %s, %s values/s with %s", s.latency(),
-		s.First.Config.LoadText(), s.rate().text(grouped), s.Peak.Config.LoadText())
+	line := fmt.Sprintf("p50 %v µs with %s", s.latency(), s.First.Config.LoadText())
+	if limit := s.limitLine(); limit != "" {
+		return line + "; " + limit
+	}
+	return fmt.Sprintf("%s, %s values/s with %s", line, s.rate().text(grouped),
+		s.Peak.Config.LoadText())
 }
 
 // Overview returns a table with the set-ups side by side: a row for each figure, and then for each
@@ -58,17 +67,23 @@ func (s *Scenario) Overview() (rows [][]string) {
 		}
 	}
 	add("", s.titleOf)
+	for _, limit := range limitsOf(setups) {
+		add(limit+", values/s", func(u *Setup) string { return u.cellOf(limit) })
+	}
 	add("median latency, µs", func(u *Setup) string { return u.latency().String() })
 	add("99th percentile, µs", func(u *Setup) string { return u.First.Over(p99Us).String() })
-	add("both with", func(u *Setup) string { return u.First.Config.LoadText() })
+	add("load for these latencies", func(u *Setup) string { return u.First.Config.LoadText() })
 	add("highest rate, values/s", func(u *Setup) string { return s.rateText(u) })
-	add("reached with", func(u *Setup) string { return u.Peak.Config.LoadText() })
-	add("runs", func(u *Setup) string {
+	add("load for that rate", func(u *Setup) string { return u.Peak.Config.LoadText() })
+	add("runs of each load", func(u *Setup) string { return fmt.Sprint(len(u.First.Runs)) })
+	add("length of a run", func(u *Setup) string {
 		seconds := u.First.Over(func(r *Run) float64 { return r.DurationS }).Median
-		return fmt.Sprintf("%d of %.2g s", len(u.First.Runs), seconds)
+		return time.Duration(seconds * 1e9).Round(10 * time.Millisecond).String()
 	})
 	add("system", func(u *Setup) string { return u.First.Config.System })
-	add("transport", func(u *Setup) string { return u.First.Config.Transport })
+	add("transport", func(u *Setup) string {
+		return transportText(u.First.Config.Transport, u.First.Config.SharedMemory)
+	})
 	add("link", func(u *Setup) string { return u.First.Config.Link })
 	add("mode", func(u *Setup) string { return u.First.Config.Mode })
 	add("busy polling", func(u *Setup) string { return u.First.Config.BusyPoll })
@@ -91,10 +106,8 @@ func (s *Scenario) titleOf(u *Setup) string {
 // isSaturated reports whether a set-up's sweep has found its highest rate.
 func (s *Scenario) isSaturated(u *Setup) bool {
 	var own Scenario
-	for _, p := range s.soundPoints() {
-		if p.Series == u.Name {
-			own.Points = append(own.Points, *p)
-		}
+	for _, p := range u.points {
+		own.Points = append(own.Points, *p)
 	}
 	return own.Saturated()
 }
@@ -139,7 +152,7 @@ func (s *Scenario) Winners() []string {
 	if s.Name != SweepScenario {
 		return nil
 	}
-	lines := rank(s.contenders())
+	lines := append(rankByLimit(s.contenders()), rank(s.contenders())...)
 	var unsaturated []string
 	for _, u := range s.Setups() {
 		if !s.isSaturated(&u) {
@@ -161,13 +174,18 @@ func rank(all []Setup) []string {
 	a, b := all[0].latency(), all[1].latency()
 	latency := fmt.Sprintf("%s has the lowest latency, %s below that of %s; %s.", all[0].Name,
 		percent(1-a.Median/b.Median), all[1].Name, beyondSpread(a, b))
-	slices.SortStableFunc(all, func(a, b Setup) int {
-		return cmp.Compare(b.rate().Median, a.rate().Median)
-	})
+	sortByRate(all, (*Setup).rate)
 	a, b = all[0].rate(), all[1].rate()
 	rate := fmt.Sprintf("%s has the highest rate, %s above that of %s; %s.", all[0].Name,
 		percent(a.Median/b.Median-1), all[1].Name, beyondSpread(a, b))
 	return []string{latency, rate}
+}
+
+// sortByRate puts the set-up with the highest rate first.
+func sortByRate(all []Setup, rate func(*Setup) Spread) {
+	slices.SortStableFunc(all, func(a, b Setup) int {
+		return cmp.Compare(rate(&b).Median, rate(&a).Median)
+	})
 }
 
 // beyondSpread judges a difference by the rule of `bench compare`.
@@ -181,31 +199,53 @@ func beyondSpread(a, b Spread) string {
 	return "that is within noise, since the ranges of their runs overlap"
 }
 
-// OverviewText returns the figures of Overview with a row for each set-up, the winners, and the
-// figures of Kernel Paxos.
+// OverviewText returns for each size the figures of Overview with a row for each set-up, and the
+// winners. The kills of leaders, the NICs' counters and the figures of Kernel Paxos follow.
 func (s *Scenario) OverviewText() string {
-	setups := s.Setups()
-	if len(setups) == 0 {
+	if len(s.Setups()) == 0 {
 		return ""
 	}
-	rows := [][]string{{"", "mode", "with", "p50 µs", "p99 µs", "highest values/s"}}
-	for i := range setups {
-		u := &setups[i]
-		rows = append(rows, []string{s.titleOf(u), cmp.Or(u.First.Config.Mode, "-"),
-			u.First.Config.LoadText(), u.latency().String(), u.First.Over(p99Us).String(),
-			s.rateText(u)})
-	}
 	var b strings.Builder
-	writeTable(&b, rows)
-	for _, paragraph := range [][]string{s.Winners(), s.BesidePaper()} {
-		if paragraph != nil {
-			b.WriteByte('\n')
-		}
-		for _, line := range paragraph {
+	paragraph := func(lines []string) {
+		for _, line := range lines {
 			b.WriteString(wrapped("", line, textWidth))
 		}
+		if lines != nil {
+			b.WriteByte('\n')
+		}
 	}
-	return b.String()
+	table := func(rows [][]string) {
+		if len(rows) > 1 {
+			writeTable(&b, rows)
+			b.WriteByte('\n')
+		}
+	}
+	for _, part := range s.BySize() {
+		table(part.setupFigures())
+		paragraph(part.Winners())
+	}
+	table(s.killRows())
+	table(s.counterRows())
+	paragraph(s.BesidePaper())
+	return strings.TrimSuffix(b.String(), "\n")
+}
+
+// setupFigures returns a table with a row for each set-up.
+func (s *Scenario) setupFigures() [][]string {
+	setups := s.Setups()
+	limits := limitsOf(setups)
+	rows := [][]string{append([]string{"", "mode", "load", "p50 µs", "p99 µs", "highest values/s"},
+		limits...)}
+	for i := range setups {
+		u := &setups[i]
+		row := []string{s.titleOf(u), cmp.Or(u.First.Config.Mode, "-"), u.First.Config.LoadText(),
+			u.latency().String(), u.First.Over(p99Us).String(), s.rateText(u)}
+		for _, limit := range limits {
+			row = append(row, u.cellOf(limit))
+		}
+		rows = append(rows, row)
+	}
+	return rows
 }
 
 // SharedSettings names the settings that all set-ups have in common, for the caption of a plot.

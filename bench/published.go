@@ -23,6 +23,16 @@ type Host struct {
 	SpeedMbps int    `json:"speed_mbps"` // 0: the driver does not say
 	MTU       int    `json:"mtu"`
 	Mode      string `json:"mode"` // the slowest in which it ran AF_XDP; "": it ran none
+
+	// What else is needed to repeat the measurement. A text is "" if the host does not say.
+	Core          *int     `json:"core,omitempty"`   // of its loop; nil: not pinned
+	PCIID         string   `json:"pci_id,omitempty"` // the NIC's vendor and device: "8086:1593"
+	PCIeLink      string   `json:"pcie_link,omitempty"`
+	DriverVersion string   `json:"driver_version,omitempty"`
+	Firmware      string   `json:"firmware,omitempty"`
+	Governor      string   `json:"governor,omitempty"` // as in Machine
+	CommandLine   string   `json:"kernel_command_line,omitempty"`
+	Tuning        []string `json:"tuning,omitempty"` // what the measurement changed, a line each
 }
 
 // LinkText describes the NIC's link: "25 Gbit/s, MTU 1500".
@@ -48,6 +58,43 @@ func (s *Scenario) HostTable() (rows [][]string) {
 			cmp.Or(h.Driver, "-"), h.LinkText(), cmp.Or(h.Mode, "-")})
 	}
 	return rows
+}
+
+// HardwareTable is like HostTable, with the details of each NIC. It is nil for an older result.
+func (s *Scenario) HardwareTable() [][]string {
+	rows := [][]string{{"host", "core", "governor", "NIC's PCI id", "PCIe link", "driver version",
+		"firmware"}}
+	for i := range s.Hosts {
+		h, core := &s.Hosts[i], "not pinned"
+		if h.Core != nil {
+			core = fmt.Sprint(*h.Core)
+		}
+		if h.CommandLine != "" {
+			rows = append(rows, []string{h.Name, core, cmp.Or(h.Governor, "-"),
+				cmp.Or(h.PCIID, "-"), cmp.Or(h.PCIeLink, "-"), cmp.Or(h.DriverVersion, "-"),
+				cmp.Or(h.Firmware, "-")})
+		}
+	}
+	if len(rows) == 1 {
+		return nil
+	}
+	return rows
+}
+
+// HostSettings returns the kernels' command lines and the tuning, each line once, after the names
+// of the hosts that have it.
+func (s *Scenario) HostSettings() (lines []string) {
+	var all holders
+	for _, h := range s.Hosts {
+		all.add(named("booted with", h.CommandLine), h.Name)
+		for _, change := range h.Tuning {
+			all.add(change, h.Name)
+		}
+	}
+	for _, line := range all.values {
+		lines = append(lines, strings.Join(all.names[line], ", ")+": "+line)
+	}
+	return lines
 }
 
 // NetworkText describes the links and the modes of AF_XDP, for the caption of a plot.
@@ -84,8 +131,11 @@ const (
 // BesidePaper sets the fastest set-up of `bench hosts` beside the figures of Kernel Paxos, and says
 // how to repeat that experiment. It returns nil for other scenarios.
 func (s *Scenario) BesidePaper() []string {
-	all := s.contenders()
-	if len(s.Hosts) == 0 || len(all) == 0 {
+	if len(s.Hosts) == 0 || s.Name != SweepScenario || len(s.Points) == 0 {
+		return nil
+	}
+	all := s.BySize()[0].contenders()
+	if len(all) == 0 {
 		return nil
 	}
 	u := &all[0]
@@ -114,6 +164,7 @@ func (c *Config) unlikePaper() (unlike []string) {
 	add(c.nodesText() != paperRoles, "replicas in place of separate roles")
 	add(c.ValueSize != paperValueSize, fmt.Sprint("values of ", c.ValueSize, " bytes"))
 	add(c.Outstanding > c.Clients, "several values in flight for each client")
+	add(c.RatePerS > 0, "an open loop")
 	add(c.Storage != string(cluster.StorageMemory), "a log on disk")
 	add(!slices.Contains([]string{"", loopsurvey.KeyNone}, c.Key), "a key")
 	return unlike

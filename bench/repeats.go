@@ -101,9 +101,17 @@ func (s *Scenario) joinRepeats(configs []Config, numbers []int) {
 		if name == "" {
 			name = fmt.Sprint("file-", numbers[slices.Index(configs, s.fileConfig(series))]+1)
 		}
-		rounds[name]++
+		earlier := rounds[name]
 		for _, p := range series {
-			joined.AddRound(name, rounds[name], []Point{*p})
+			for _, run := range p.Runs {
+				one, round := *p, earlier+max(run.Round, 1)
+				one.Runs = []Run{run}
+				if run.Nodes != nil {
+					one.Nodes = run.Nodes
+				}
+				joined.AddRound(name, round, []Point{one})
+				rounds[name] = max(rounds[name], round)
+			}
 		}
 	}
 	s.Points = joined.Points

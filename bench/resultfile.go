@@ -94,6 +94,15 @@ func ReadSuite(path string) (*Suite, error) {
 	return f.suite()
 }
 
+// ReadResult is ReadSuite for any file of a client. A single run becomes a suite with one point.
+func ReadResult(path string) (*Suite, error) {
+	f, err := readResult(path)
+	if err != nil {
+		return nil, err
+	}
+	return f.asSuite()
+}
+
 // WriteJSON writes the suite to a file atomically.
 func (s *Suite) WriteJSON(path string) error {
 	return WriteJSON(path, struct {

@@ -6,7 +6,7 @@ import (
 )
 
 // AddRound adds the points of one sweep or run to a series, as its runs of a round. It keeps the
-// points of a series together.
+// points of a series together, and in the order of their loads.
 func (s *Scenario) AddRound(series string, round int, points []Point) {
 	for _, p := range points {
 		p.Series, p.Name = series, series
@@ -19,9 +19,14 @@ func (s *Scenario) AddRound(series string, round int, points []Point) {
 		}
 		end := len(s.Points)
 		for i := range s.Points {
-			if s.Points[i].Series == series {
-				end = i + 1
+			if s.Points[i].Series != series {
+				continue
 			}
+			if CompareLoads(&s.Points[i].Config, &p.Config) > 0 {
+				end = i
+				break
+			}
+			end = i + 1
 		}
 		at := slices.IndexFunc(s.Points, func(q Point) bool { return q.Name == p.Name })
 		if at < 0 {

@@ -59,7 +59,8 @@ func (f *resultFile) asSuite() (*Suite, error) {
 // addClient adds the scenario of a client's file to the suite. all has the paths of all files.
 func (s *Suite) addClient(file *Suite, path string, all []string) {
 	if file.Kernel != "" { // a floor's client names no machine
-		s.Machine = file.Machine
+		steal := max(s.StealPercent, file.StealPercent)
+		s.Machine, s.StealPercent = file.Machine, steal
 	}
 	if info, err := os.Stat(path); err == nil {
 		s.Began = info.ModTime() // a run records no date
@@ -69,6 +70,14 @@ func (s *Suite) addClient(file *Suite, path string, all []string) {
 		suffix = ", outage"
 	}
 	s.addSeries(sc, runName(path, all), suffix, len(all) == 1)
+	s.TakeSteal() // the sweeps of releases up to 0.11 have it only in their steps
+	switch {
+	case sc.Name != SweepScenario && len(sc.Hosts) == 0:
+	case len(all) == 1:
+		s.Command = file.Command
+	default:
+		s.Command = "several sweeps"
+	}
 }
 
 func endedInOutage(p Point) bool {
@@ -104,6 +113,11 @@ func (s *Suite) addSeries(file *Scenario, name, suffix string, alone bool) {
 	prefix := name + ": "
 	if alone {
 		prefix = ""
+	}
+	sc.Sizes = append(sc.Sizes, file.Sizes...)
+	for _, f := range file.Failovers {
+		f.Name, f.Series = prefix+f.Name, prefix+f.Series
+		sc.Failovers = append(sc.Failovers, f)
 	}
 	for _, h := range file.Hosts {
 		h.Name = prefix + h.Name

@@ -72,6 +72,7 @@ func (r *Report) Config(c *Config) {
 	c.Multicast, c.Nice, c.Storage = r.Multicast, r.Nice, r.Storage
 	c.Acceptors, c.Proposers, c.Learners = r.Acceptors, r.Proposers, r.learners()
 	c.ValueSize, c.WireHops, c.Mode = r.ValueSize, r.WireHops, r.Mode
+	c.SharedMemory = r.usedSharedMemory()
 }
 
 // Histogram returns the latencies of all runs of a point, in nanoseconds. It is empty for a system
@@ -162,22 +163,25 @@ func (s *Suite) WriteFiles(dir string) error {
 			if p := &sc.Points[k]; len(p.Runs) > 0 {
 				all, err := p.Histogram()
 				errs = append(errs, err,
-					writeDistribution(filepath.Join(dir, sc.Name+"-"+fileName(p.Name)), all))
+					writeDistribution(filepath.Join(dir, sc.Name+"-"+FileName(p.Name)), all))
 			}
 		}
 		for k := range sc.Failovers {
 			if p := &sc.Failovers[k]; p.HistogramV2 != "" {
 				all, err := mergeEncoded(newHistogram(), p.HistogramV2)
 				errs = append(errs, err,
-					writeDistribution(filepath.Join(dir, sc.Name+"-"+p.Name), all))
+					writeDistribution(filepath.Join(dir, sc.Name+"-"+FileName(p.Name)), all))
 			}
 		}
 	}
 	return errors.Join(append(errs, s.WriteJSON(filepath.Join(dir, "suite.json")))...)
 }
 
-// fileName makes the name of a sweep's point fit for a shell: "UDP-4-clients".
-func fileName(point string) string { return strings.NewReplacer(",", "", " ", "-").Replace(point) }
+// FileName makes the name of a sweep's point fit for a shell: "UDP-4-clients", "UDP-2000-per-s".
+func FileName(point string) string {
+	return strings.NewReplacer(" values/s offered", "-per-s", ",", "", "(", "", ")", "", " ", "-").
+		Replace(point)
+}
 
 // writeDistribution writes path.hgrm and path.csv.
 func writeDistribution(path string, h *hdrhistogram.Histogram) error {

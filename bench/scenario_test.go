@@ -193,7 +193,7 @@ func TestScenarioTextOfItsOwn(t *testing.T) {
 		"hops":   {"hops", "frames/value", "7.00"},
 		"stages": {"to proposer  to acceptor  in all", "0.75            -    6.50"},
 		"sizes":  {"Mbit/s", "      1  "},
-		"curve":  {"floor µs", "4.50", "ratio", "1.25", "behind", "steal %"},
+		"curve":  {"echo µs", "4.50", "p50 / echo", "1.25", "behind", "steal %"},
 	} {
 		sc := s.Scenarios[0]
 		sc.Name, sc.Points = name, slices.Clone(sc.Points)

@@ -26,9 +26,14 @@ func (s *Scenario) Text(w io.Writer) error {
 		b.WriteString(wrapped("  ", line, textWidth))
 	}
 	b.WriteByte('\n')
-	for _, table := range s.Tables(textWidth) {
+	for _, table := range slices.Concat(s.Tables(textWidth), s.NodeTables()) {
 		writeTable(&b, table)
 		b.WriteByte('\n')
+	}
+	for _, u := range s.Setups() {
+		if line := u.limitLine(); line != "" {
+			b.WriteString(wrapped("  * ", s.prefixFor([]string{u.Name})+line, textWidth))
+		}
 	}
 	for _, line := range append(s.Remarks(), s.Warnings()...) {
 		b.WriteString(wrapped("  * ", line, textWidth))
@@ -144,7 +149,8 @@ func (s *Scenario) Remarks() (lines []string) {
 			lines = addNew(lines, p.Series+": "+p.Unlike)
 		}
 	}
-	lines = slices.Concat(lines, s.pauseRemarks(), s.breakdownRemarks())
+	lines = slices.Concat(lines, s.pauseRemarks(), s.breakdownRemarks(), sharedLoops(s.surveyed()),
+		s.quietNICsRemark())
 	if len(s.ratioRows()) > 1 {
 		lines = append(lines, ratio.Legend)
 	}
@@ -170,16 +176,16 @@ func (s *Scenario) problems() (lines []string) {
 	return lines
 }
 
-// Tables returns the scenario's tables as rows of cells; the first row is the head. A table wider
+// Tables returns the scenario's tables except NodeTables; the first row is the head. A table wider
 // than width shows medians without their ranges, from the right; 0: no limit.
 func (s *Scenario) Tables(width int) (tables [][][]string) {
 	for _, rows := range [][][]string{s.pointRows(width), s.ratioRows(), s.aimRows(),
-		s.ownAimRows(), s.failoverRows(), s.microRows()} {
+		s.ownAimRows(), s.failoverRows(), s.microRows(), s.counterRows()} {
 		if len(rows) > 1 {
 			tables = append(tables, rows)
 		}
 	}
-	return slices.Concat(tables, s.breakdownTables(), s.nodeTables())
+	return append(tables, s.breakdownTables()...)
 }
 
 func (s *Scenario) pointRows(width int) [][]string {
@@ -228,6 +234,9 @@ func rowsOf(points []*Point, columns []column) [][]string {
 
 // failoverRows returns the table of failover times.
 func (s *Scenario) failoverRows() [][]string {
+	if s.IsOfClient() {
+		return s.killRows()
+	}
 	rows := [][]string{{"", "kills", "leads ms, median", "worst", "next value ms, median", "90 %",
 		"worst", "outage's end ms, worst"}}
 	ms := func(x float64) string { return strconv.FormatFloat(x, 'f', 1, 64) }

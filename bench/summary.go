@@ -21,13 +21,14 @@ func (r *Report) Summary(w io.Writer) error {
 	}
 	r.differencesText(&b)
 	b.WriteString("rate      ")
-	list(&b, grouped(r.ValuesPerS)+" values/s over "+r.Transport, named("mode", r.Mode),
-		named("storage", r.Storage), keyText(r.Key))
+	transport := transportText(r.Transport, r.usedSharedMemory())
+	list(&b, grouped(r.ValuesPerS)+" values/s over "+transport,
+		named("mode", r.Mode), named("storage", r.Storage), keyText(r.Key))
 	l := &r.LatencyUs
 	row(r.Values > 0, "latency", "p50 %s  p90 %s  p99 %s  p99.9 %s  max %s µs", decimals(l.P50),
 		decimals(l.P90), decimals(l.P99), decimals(l.P999), decimals(l.Max))
 	if r.Wire != nil {
-		row(true, "floor", "%s µs for a bare echo; the median is %.2f times that",
+		row(true, "echo", "%s µs for a bare echo; the median is %.2f times that",
 			decimals(r.Wire.FloorUs), r.Wire.RatioFloor)
 	}
 	outages := func(n int, name string, t FailoverTimes) {

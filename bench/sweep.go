@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -26,20 +27,56 @@ const (
 
 // Saturated reports whether a higher load than that of a sweep's last step would deliver no more.
 func (s *Scenario) Saturated() bool {
+	_, saturated := s.LastGain()
+	return saturated
+}
+
+// LastGain returns the index of a sweep's last step that delivered clearly more than all before
+// it, and whether the later steps show saturation. It passes over disturbed runs.
+func (s *Scenario) LastGain() (step int, saturated bool) {
 	best, flat := 0.0, 0
-	for i := range s.Points {
-		p := &s.Points[i]
+	for i, p := range s.Points {
+		p.Runs = slices.DeleteFunc(slices.Clone(p.Runs), func(r Run) bool { return r.Disturbed() })
+		if len(p.Runs) == 0 {
+			continue
+		}
 		if slices.ContainsFunc(p.Runs, func(r Run) bool { return r.FellBehind() }) {
-			return true
+			return i, true
 		}
 		rate := p.Over((*Run).Rate).Median
+		keptUp := p.Config.RatePerS > 0 && p.roundsBehind() == 0 // its steps may lie close together
 		flat++
-		if rate >= minGain*best {
-			flat = 0
+		if rate >= minGain*best || keptUp {
+			step, flat = i, 0
 		}
 		best = max(best, rate)
 	}
-	return flat >= flatSteps
+	return step, flat >= flatSteps
+}
+
+// Disturbed reports whether the client itself stood still for more of a run than a step must gain.
+// Such a run says nothing about the limit of the cluster.
+func (r *Run) Disturbed() bool {
+	return slices.ContainsFunc(r.Timelines, func(t *Timeline) bool {
+		return t.ClientMs/1e3 > (minGain-1)*r.DurationS
+	})
+}
+
+// TakeSteal sets the steal time of a client's suite to that of its worst run.
+func (s *Suite) TakeSteal() {
+	for i := range s.Scenarios {
+		for _, p := range s.Scenarios[i].Points {
+			s.StealPercent = max(s.StealPercent, p.Over(steal).Max)
+		}
+	}
+}
+
+// CompareLoads orders the steps of a sweep: by their offered rates, or else by their clients.
+func CompareLoads(a, b *Config) int {
+	if a.RatePerS > 0 {
+		return cmp.Compare(a.RatePerS, b.RatePerS)
+	}
+	return cmp.Compare(a.Clients, b.Clients)
 }
 
 // FellBehind reports whether an open loop left enough values unsent to decide its 99th percentile.

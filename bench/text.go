@@ -97,7 +97,7 @@ func (r *Report) conditions(b *strings.Builder) {
 	if r.Link != "" {
 		transport += " over " + r.Link
 	}
-	list(b, transport, named("layout", r.Layout), named("batch", r.Batch),
+	list(b, transportText(transport, r.usedSharedMemory()), named("layout", r.Layout), named("batch", r.Batch),
 		named("multicast", r.Multicast), named("idle", r.Idle))
 	if r.Transport != "relay" { // a relay's clients do not know the cluster's layout
 		list(b, count(r.Acceptors, "acceptor"), count(r.Proposers, "proposer"),
@@ -105,7 +105,8 @@ func (r *Report) conditions(b *strings.Builder) {
 	}
 	list(b, named("storage", r.Storage), keyText(r.Key))
 	if r.Load == "open" {
-		list(b, fmt.Sprintf("open loop: %s values/s due, %s", grouped(r.RatePerS), r.Arrivals))
+		list(b, fmt.Sprintf("open loop: %s values/s offered, %s arrivals", grouped(r.RatePerS),
+			r.Arrivals))
 		list(b, fmt.Sprintf("%s x %d in flight at most, %d-byte values", count(r.Clients, "client"),
 			r.Outstanding, r.ValueSize))
 	} else {
@@ -198,9 +199,9 @@ func (r *Report) amounts(b *strings.Builder) {
 			r.WireHopsNote), " ") + "\n")
 	}
 	if w := r.Wire; w != nil {
-		fmt.Fprintf(b, "floor      %14s   µs: %g hops of an echo at %s µs; the median is %.2f x\n",
+		fmt.Fprintf(b, "echo       %14s   µs: %g hops of an echo at %s µs; the median is %.2f x\n",
 			hundredths(w.FloorUs), w.Hops, decimals(w.HopUs), w.RatioFloor)
-		fmt.Fprintf(b, "echo       %14s   frames/s of the echo with as many in flight\n",
+		fmt.Fprintf(b, "echo rate  %14s   frames/s of the echo with as many in flight\n",
 			grouped(w.EchoPerS))
 	}
 	if r.Transport != "relay" {

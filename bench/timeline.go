@@ -174,19 +174,20 @@ func (t *Timeline) pausesText() string {
 	if t.PauseCount == 1 {
 		return groupOf(t.Group) + "no answer came for " + longest[0]
 	}
-	return fmt.Sprintf("%s%d without an answer, of %s ms in all; the longest: %s", groupOf(t.Group),
-		t.PauseCount, decimals(t.PausedMs), strings.Join(longest, ", "))
+	return fmt.Sprintf("%sanswers stopped %d times, for %s ms in all; the longest: %s",
+		groupOf(t.Group), t.PauseCount, decimals(t.PausedMs), strings.Join(longest, ", "))
 }
 
-// clientWarning returns a warning if pauses of the client itself can decide the 99th percentile of
-// a run, or else "".
-func (t *Timeline) clientWarning(durationS float64) string {
-	if t.ClientMs == 0 || t.ClientMs/1e3 < minTimeShare*durationS {
-		return ""
-	}
-	return fmt.Sprintf("%sThe client was suspended or had no core for %s ms. The latencies and "+
-		"the rate include that time, which is not the cluster's: measure again.", groupOf(t.Group),
-		decimals(t.ClientMs))
+// clientStoodStill reports whether pauses of the client itself can decide the 99th percentile of a
+// run.
+func (t *Timeline) clientStoodStill(durationS float64) bool {
+	return t.ClientMs > 0 && t.ClientMs/1e3 >= minTimeShare*durationS
+}
+
+// clientWarning returns the warning of such pauses, given how long they were.
+func clientWarning(length string) string {
+	return "The client was suspended or had no core for " + length + ". The latencies and the " +
+		"rate include that time, which is not the cluster's: measure again."
 }
 
 // timelineText writes the pauses of the run, and a warning if they were the client's own.
@@ -195,7 +196,8 @@ func (r *Report) timelineText(b *strings.Builder) {
 		if text := t.pausesText(); text != "" {
 			b.WriteString(wrapped("pauses    ", text, screenWidth))
 		}
-		if text := t.clientWarning(r.DurationS); text != "" {
+		if t.clientStoodStill(r.DurationS) {
+			text := groupOf(t.Group) + clientWarning(decimals(t.ClientMs)+" ms")
 			b.WriteString(wrapped("warning   ", text, screenWidth))
 		}
 	}
@@ -213,24 +215,62 @@ func (s *Scenario) eachTimeline(visit func(*Point, *Run, *Timeline)) {
 	}
 }
 
-// pauseRemarks describes the pauses of a client's runs.
-func (s *Scenario) pauseRemarks() (lines []string) {
-	s.eachTimeline(func(p *Point, _ *Run, t *Timeline) {
-		if text := t.pausesText(); text != "" && s.IsOfClient() {
-			lines = append(lines, p.Name+", pauses: "+text)
+// pausesCell counts the pauses in all runs of a point, and adds up their lengths: "3 (120.0 ms)".
+func (p *Point) pausesCell() string {
+	pauses, ms := int64(0), 0.0
+	for i := range p.Runs {
+		for _, t := range p.Runs[i].Timelines {
+			pauses += t.PauseCount
+			ms += t.PausedMs
 		}
-	})
-	return lines
+	}
+	if pauses == 0 {
+		return "0"
+	}
+	return fmt.Sprintf("%d (%s ms)", pauses, decimals(ms))
 }
 
-// clientWarnings names the runs of a client in which it was paused itself.
-func (s *Scenario) clientWarnings() (lines []string) {
-	s.eachTimeline(func(p *Point, r *Run, t *Timeline) {
-		if text := t.clientWarning(r.DurationS); text != "" && s.IsOfClient() {
-			lines = append(lines, p.Name+": "+text)
+// pauseRemarks describes the pauses of that run of a client which had the most.
+func (s *Scenario) pauseRemarks() []string {
+	worst, name := &Timeline{}, ""
+	s.eachTimeline(func(p *Point, _ *Run, t *Timeline) {
+		if t.PausedMs > worst.PausedMs {
+			worst, name = t, p.Name
 		}
 	})
-	return lines
+	if name == "" || !s.IsOfClient() {
+		return nil
+	}
+	if len(s.Points) > 1 {
+		name += ", which had the most"
+	}
+	return []string{name + ", pauses: " + worst.pausesText()}
+}
+
+// clientWarnings returns one warning for all runs in which the client itself stood still.
+func (s *Scenario) clientWarnings() []string {
+	var series []string
+	all, spoiled := 0, 0
+	longestMs, name := 0.0, ""
+	s.eachTimeline(func(p *Point, r *Run, t *Timeline) {
+		all++
+		if !t.clientStoodStill(r.DurationS) {
+			return
+		}
+		spoiled++
+		series = addNew(series, p.Series)
+		if t.ClientMs > longestMs {
+			longestMs, name = t.ClientMs, p.Name
+		}
+	})
+	switch {
+	case spoiled == 0 || !s.IsOfClient():
+		return nil
+	case spoiled == 1:
+		return []string{name + ": " + clientWarning(decimals(longestMs)+" ms")}
+	}
+	length := fmt.Sprintf("up to %s ms, in %d of %d runs", decimals(longestMs), spoiled, all)
+	return []string{s.prefixFor(series) + clientWarning(length)}
 }
 
 // withoutIntervals returns copies of timelines that have only their pauses and leaders.

@@ -204,7 +204,7 @@ func TestWhatIsAPause(t *testing.T) {
 				r.serve(ms, ms)
 				r.serve(maxEvents*20*ms, 20*ms)
 				r.serve(30*ms, 30*ms)
-			}, "1001 without an answer, of 20,030 ms in all; the longest: 30.0 ms"},
+			}, "answers stopped 1001 times, for 20,030 ms in all; the longest: 30.0 ms"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRig(t, c.cfg)

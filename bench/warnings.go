@@ -42,6 +42,9 @@ var causes = []cause{
 	{"The leader changed to", "unless a node failed, raise --leader-timeout, and measure again", "",
 		func(n *Node, _ []Node) (float64, string) { return weightOf(n.Elected), "" }},
 	{"Another client loaded", "stop that client, and measure again", "", otherLoad},
+	{"Shared memory, and not the NIC, brought frames to",
+		"to measure the network, give each process a machine or a NIC of its own", "",
+		sharedMemory},
 	{"XDP ran in generic mode, outside the driver, on",
 		"run `wirepaxos doctor` there to see what keeps the program out of the driver",
 		"the findings about its host say what keeps the program out of the driver",
@@ -102,12 +105,19 @@ var causes = []cause{
 		"run the `wirepaxos nic steer` command that `wirepaxos admin status` prints there",
 		"its NIC does not steer them to one queue, so add --queues 1",
 		ofFrames(func(a *loopsurvey.Activity) uint64 { return a.Slow })},
+	{"The NIC or the kernel lost packets of",
+		"lower the load, or enlarge the NIC's rings with `wirepaxos nic tune NIC --rx-ring N " +
+			"--tx-ring N`; for CRC or symbol errors, check the cable",
+		"lower the load, or enlarge the NIC's rings with `ethtool -G`; for CRC or symbol errors, " +
+			"check the cable", nicLoss},
+	{"Pause frames stopped the link of",
+		"lower the load, or turn them off with `ethtool -A` and on the switch", "", nicPauses},
 	{"Frames were dropped by", "lower the load, or read the reasons in `wirepaxos status` there",
 		"lower the load with --steps or --outstanding",
 		ofFrames(func(a *loopsurvey.Activity) uint64 { return a.Drops })},
 	{"Messages had to be sent again for",
 		"unless a node paused or dropped frames, check the links and the switch for loss", "",
-		ofFrames(func(a *loopsurvey.Activity) uint64 { return a.Retransmissions })},
+		unlessNICLost(ofFrames(func(a *loopsurvey.Activity) uint64 { return a.Retransmissions }))},
 	{"The votes of a restarted acceptor were ignored by",
 		"read `wirepaxos admin status` there, or with --experiment restart all nodes together",
 		"measure again",
@@ -200,32 +210,49 @@ type surveyed struct {
 func (s *Scenario) surveyed() (runs []surveyed) {
 	for i := range s.Points {
 		p := &s.Points[i]
-		before := len(runs)
-		onHosts := p.setup != "" || len(s.Hosts) > 0
-		for k := range p.Runs {
-			if nodes := p.Runs[k].Nodes; nodes != nil {
-				runs = append(runs,
-					surveyed{p.Series, p.Config.LoadText(), p.asMeant(nodes), onHosts})
+		isSetup := p.setup != "" && len(s.Sizes) == 0 // else its size may have named it
+		onHosts := isSetup || len(s.Hosts) > 0
+		for _, nodes := range p.nodesOfRuns() {
+			if onHosts && p.setup != "" {
+				nodes = asMeant(nodes, len(s.Failovers) > 0)
 			}
-		}
-		if len(runs) == before {
-			runs = append(runs, surveyed{p.Series, p.Config.LoadText(), p.Nodes, onHosts})
+			runs = append(runs, surveyed{p.Series, p.Config.LoadText(), nodes, onHosts})
 		}
 	}
 	return runs
 }
 
-// asMeant hides from the warnings that a node does not poll, if its set-up is one of several that
-// were measured in order to compare them.
-func (p *Point) asMeant(nodes []Node) []Node {
-	nodes = slices.Clone(nodes)
-	for i, n := range nodes {
-		if p.setup != "" && n.Setup != nil && n.Setup.BusyPoll == "off" {
-			nodes[i].Setup = new(*n.Setup)
-			nodes[i].Setup.BusyPoll = ""
+// nodesOfRuns returns the nodes of each run, or those of the point if its runs have none.
+func (p *Point) nodesOfRuns() (all [][]Node) {
+	for i := range p.Runs {
+		if nodes := p.Runs[i].Nodes; nodes != nil {
+			all = append(all, nodes)
 		}
 	}
-	return nodes
+	if all == nil {
+		return [][]Node{p.Nodes}
+	}
+	return all
+}
+
+// asMeant hides from the warnings what `bench hosts` has done on purpose: that a set-up does not
+// poll, and the effects of the kills of a leader.
+func asMeant(nodes []Node, withKills bool) (meant []Node) {
+	for _, n := range nodes {
+		if n.Setup != nil && n.Setup.BusyPoll == "off" {
+			n.Setup = new(*n.Setup)
+			n.Setup.BusyPoll = ""
+		}
+		if withKills && n.Restarted {
+			continue
+		}
+		if withKills && n.Activity != nil {
+			n.Activity, n.Elected = new(*n.Activity), false
+			n.Activity.Retransmissions, n.Activity.IgnoredVotes = 0, 0
+		}
+		meant = append(meant, n)
+	}
+	return meant
 }
 
 // hit is a cause at one node.

@@ -18,11 +18,12 @@ func surveyedNode(name string, fault func(*loopsurvey.Survey)) Node {
 			DeferralNs: 200e3},
 		Activity: loopsurvey.Activity{Ns: 9e9, BusyNs: 1e9, OthersNs: 1e9, HostNs: 1e9,
 			RuntimeNs: 1e9, LongestPauseNs: 1e9, Slow: 1e6, Drops: 1e6, Retransmissions: 1e6,
-			IgnoredVotes: 1e6},
+			IgnoredVotes: 1e6, NIC: map[string]uint64{"rx_missed_errors": 1e6}},
 	}
 	after := before
 	a := &after.Activity
 	a.Ns, a.BusyNs, a.Frames, a.LongestPauseNs = 10e9, 1.25e9, 1e5, 30e3
+	a.NIC = map[string]uint64{"rx_missed_errors": 1e6 + 1}
 	a.Drops, a.OthersNs = a.Drops+1, a.OthersNs+1e6 // too little to matter
 	fault(&after)
 	return NewNode(name, &before, &after, 1e5)
@@ -53,6 +54,9 @@ func TestWarningNamesNodeAndCause(t *testing.T) {
 		"dropped by":         func(s survey) { s.Activity.Drops += 200 },
 		"sent again":         func(s survey) { s.Activity.Retransmissions += 200 },
 		"were ignored":       func(s survey) { s.Activity.IgnoredVotes += 200 },
+		"errors rose by 201": func(s survey) { s.Activity.NIC["rx_missed_errors"] += 200 },
+		"Pause frames":       func(s survey) { s.Activity.NIC["rx_flow_control_xoff"]++ },
+		"Shared memory":      func(s survey) { s.Activity.Shared = 1 },
 		"A restart":          func(s survey) { s.Incarnation++ },
 	} {
 		s := Scenario{Points: []Point{{Config: Config{Clients: 1}, Nodes: []Node{sound}},
@@ -93,7 +97,7 @@ func TestSilentNodeIsUnknown(t *testing.T) {
 		NewNode("c", &loopsurvey.Survey{Setup: loopsurvey.Setup{Kernel: "6.1", Idle: "spin"}}, nil,
 			1)}
 	setup, run := setupRows("", nodes), activityRows("", nodes)
-	if !slices.Equal(run[1], []string{"a", "25 %", "2.50", "30.0", "1", "0", "0"}) ||
+	if !slices.Equal(run[1], []string{"a", "25 %", "2.50", "30.0", "1, NIC 1", "0", "NIC"}) ||
 		setup[2][1] != "unknown" || setup[3][1] != "6.1" || run[3][1] != "unknown" {
 		t.Errorf("the tables are %q and %q", setup, run)
 	}

@@ -129,6 +129,12 @@ func placesOf(s *bench.Suite) (list []place) {
 				{"p99 µs", false, over(p, func(r *bench.Run) float64 { return r.LatencyUs.P99 })},
 			}})
 		}
+		for _, u := range sc.Setups() {
+			if limit := u.LimitText(); limit != "" {
+				list = append(list, place{sc.Name + ": " + u.Name + ", " + limit, sc.Name, u.Name,
+					bench.Config{}, []figure{{limit, true, u.RatesWithinLimit()}}})
+			}
+		}
 		for k := range sc.Failovers {
 			p := &sc.Failovers[k]
 			next := figure{name: "next value ms"}

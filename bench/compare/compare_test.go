@@ -178,3 +178,19 @@ func TestNothingInCommon(t *testing.T) {
 		t.Errorf("extreme figures: %v", err)
 	}
 }
+
+// The steps of two bisections differ, so their results are compared.
+func TestRatesWithinALimitAreCompared(t *testing.T) {
+	sweep := func(rates ...float64) *bench.Suite {
+		s := bench.NewSweep("")
+		for i, rate := range rates {
+			s.Scenarios[0].AddRound("afxdp", i+1, []bench.Point{{Runs: []bench.Run{{Values: 1}},
+				Config: bench.Config{RatePerS: rate, P99LimitUs: 100}}})
+		}
+		return s
+	}
+	got := text(t, Suites(sweep(1000, 1100), sweep(2200, 2300)))
+	if !strings.Contains(got, "highest rate with p99 ≤ 100µs") || !strings.Contains(got, "better, by") {
+		t.Errorf("the comparison is\n%s", got)
+	}
+}

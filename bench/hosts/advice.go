@@ -12,9 +12,9 @@ import (
 // user of a measurement has only its flags, and the programs of the hosts.
 
 // ownFlags are the flags of `wirepaxos bench hosts` that advice may name.
-var ownFlags = strings.Fields(`--batch --core --duration --force --idle --interface
-	--leader-timeout --link --outstanding --queues --ready --setups --size --state-dir --steps
-	--storage`)
+var ownFlags = strings.Fields(`--batch --clients --core --duration --force --idle --interface
+	--leader-timeout --link --mtu --outstanding --queues --ready --setups --size --state-dir
+	--steps --storage`)
 
 // translations turn advice into its equivalent for a measurement.
 var translations = []struct {

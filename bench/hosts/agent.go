@@ -11,6 +11,7 @@ import (
 
 	"wirepaxos/internal/version"
 	"wirepaxos/internal/wait"
+	"wirepaxos/paxos/control"
 )
 
 // agent is the remote end of a connection. It owns all that the measurement does on its host.
@@ -98,8 +99,14 @@ func (a *agent) handle(ctx context.Context, m *message) (reply message, err erro
 		reply.Findings, err = a.tune(m.Tuning)
 	case kindStart:
 		reply.Findings, err = a.start(ctx, m.Job)
+	case kindAsk:
+		err = control.Ask(a.home.path(jobDir, socketFile), m.Text, &reply.Answer)
+	case kindKill:
+		a.running.kill()
+	case kindRestart:
+		err = a.restart(ctx)
 	case kindStop:
-		reply.Result, err = a.stop()
+		reply.Result, reply.Record, err = a.stop()
 	default:
 		err = fmt.Errorf("the agent knows no request %q", m.Kind)
 	}

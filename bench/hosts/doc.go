@@ -9,8 +9,9 @@
 //     all hosts together. The agents then exchange packets (probe.go), and Run chooses the link
 //     and the set-ups by what arrives (reach.go). It picks the cores and says what it will change.
 //  3. The agents tune their NICs (tuning.go), and report what may still cost speed (findings.go).
-//  4. For each round and set-up, Run plans a cluster with package rig (setups.go). Each agent runs
-//     one of its processes as a child. The client sweeps, and its agent returns the result.
+//  4. For each round and set-up, Run plans a cluster with package rig (layout.go, setups.go). Each
+//     agent runs one process as a child. The client sweeps, or runs an open loop while the leader
+//     is killed (failover.go). The agents return its result and their logs (record.go).
 //  5. Run closes the connections. Each agent ends its child, restores the NIC, compares it with
 //     its earlier state (state.go), and removes its directory.
 //

@@ -24,6 +24,9 @@ func (a *agent) examine(grade doctor.Grade, t *tuning) []doctor.Line {
 		n.NICs = []doctor.NIC{{Name: "the loop", Interface: name, MTU: paxos.MinMTU,
 			EtherType: t.Frames.EtherType, UDP: t.Frames.UDPPort != 0, Port: t.Frames.UDPPort}}
 	}
+	if !n.AFXDP {
+		n.UDPInterfaces = []string{name}
+	}
 	lines := doctor.Examine(n, doctor.ThisMachine()).Lines
 	return slices.DeleteFunc(lines, func(l doctor.Line) bool {
 		steers := grade == doctor.Yellow && l.What == name+" steering" // each set-up does that

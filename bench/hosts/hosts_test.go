@@ -23,7 +23,13 @@ func TestBadConfigIsRefused(t *testing.T) {
 		`"a b" is no host`:     func(c *Config) { c.Hosts[0] = "a b" },
 		`"" is no host`:        func(c *Config) { c.Hosts[3] = "" },
 		"named twice":          func(c *Config) { c.Hosts[1] = "a" },
-		"5 hosts: want 4":      func(c *Config) { c.Hosts = append(c.Hosts, "e") },
+		"name 2 or more":       func(c *Config) { c.Hosts = c.Hosts[:1] },
+		"--replicas 9":         func(c *Config) { c.Replicas = 9 },
+		"--core: want":         func(c *Config) { c.Cores = []int{1, 2} },
+		"use --link":           func(c *Config) { c.Settings = []string{"link=udp4"} },
+		"windoe":               func(c *Config) { c.Settings = []string{"windoe=1"} },
+		"64 is there twice":    func(c *Config) { c.Sizes = []int{64, 64} },
+		"name a --rate":        func(c *Config) { c.Kills = 1 },
 		"--interface is":       func(c *Config) { c.Interfaces = nil },
 		"or 4 with commas":     func(c *Config) { c.Interfaces = []string{"x", "y"} },
 		"--setups tcp":         func(c *Config) { c.Setups = []string{"tcp"} },
@@ -75,32 +81,45 @@ func TestEachLoopGetsAFreeCore(t *testing.T) {
 	if !slices.Equal(cores(), []int{5, 2, 1, -1, -1, -1}) || len(crowded) != 3 {
 		t.Errorf("the cores are %v, and %q have none", cores(), crowded)
 	}
-	chooseCores(hosts, new(0))
+	chooseCores(hosts, []int{0})
 	if slices.Max(cores()) != 0 || slices.Min(cores()) != 0 {
 		t.Errorf("with --core 0 the cores are %v", cores())
 	}
 }
 
-// fourHosts returns a measurement of inspected machines with a core each.
-func fourHosts() *measurement {
+// inspected returns a measurement of so many inspected machines with a core each.
+func inspected(t *testing.T, hosts int, change func(*Config)) *measurement {
 	c := NewConfig()
-	c.Hosts = []string{"a", "b", "c", "d"}
-	m := &measurement{Config: c, setups: c.setups(), suite: bench.NewSweep("")}
-	for i, name := range c.Hosts {
-		n := byte(i + 1)
-		m.hosts = append(m.hosts, &host{index: i, name: name, iface: "eth1", facts: facts{
-			Boot: name, Cores: []int{2, 0}, MTU: 1500, MAC: []byte{2, 0, 0, 0, 0, n},
-			IP: netip.AddrFrom4([4]byte{10, 0, 0, n})}})
+	c.Interfaces = []string{"eth1"}
+	for i := range hosts {
+		c.Hosts = append(c.Hosts, string(rune('a'+i)))
 	}
+	change(&c)
+	if err := c.check(); err != nil {
+		t.Fatal(err)
+	}
+	m := newMeasurement(c)
+	for i, h := range m.hosts {
+		n := byte(i + 1)
+		h.facts = facts{Boot: h.name, Cores: []int{2, 0}, Hardware: bench.Host{MTU: 1500},
+			MAC: []byte{2, 0, 0, 0, 0, n}, IP: netip.AddrFrom4([4]byte{10, 0, 0, n})}
+	}
+	p, err := m.plan(cluster.TransportAFXDP, c.Cluster.Load)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.assignNodes(p)
 	return m
 }
 
+func fourHosts(t *testing.T) *measurement { return inspected(t, 4, func(*Config) {}) }
+
 // No set-up forces zero-copy, which has a bug in some drivers: each node chooses its mode.
 func TestSetupsLeaveTheModeToTheNodes(t *testing.T) {
-	m := fourHosts()
+	m := fourHosts(t)
 	m.adapt()
 	for _, s := range m.setups {
-		jobs, err := m.jobs(s, m.Cluster.Load)
+		jobs, err := m.jobs(s)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -119,10 +138,10 @@ func TestSetupsLeaveTheModeToTheNodes(t *testing.T) {
 
 // A veth cannot be polled, so no test with hosts runs these set-ups.
 func TestOnlySetupsThatPollDeferInterrupts(t *testing.T) {
-	m := fourHosts()
+	m := fourHosts(t)
 	m.adapt()
 	for _, s := range m.setups {
-		jobs, err := m.jobs(s, m.Cluster.Load)
+		jobs, err := m.jobs(s)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -140,7 +159,7 @@ func TestOnlySetupsThatPollDeferInterrupts(t *testing.T) {
 	}
 	polls := bench.Node{Setup: &loopsurvey.Setup{BusyPoll: "prefer"}}
 	nodes := []bench.Node{polls, polls, polls, polls}
-	if err := m.whyNoPolling(nodes); err != nil || len(m.setups) != 5 {
+	if err := m.whyNoPolling(nodes); err != nil || len(m.setups) != 6 {
 		t.Errorf("%d set-ups, %v", len(m.setups), err)
 	}
 	nodes[2].Setup = &loopsurvey.Setup{BusyPoll: "stalled"}
@@ -150,10 +169,10 @@ func TestOnlySetupsThatPollDeferInterrupts(t *testing.T) {
 }
 
 func TestStagesAreTracedOnEveryHost(t *testing.T) {
-	m := fourHosts()
+	m := fourHosts(t)
 	m.Cluster.Stages = 7
 	for _, s := range m.setups {
-		jobs, err := m.jobs(s, m.Cluster.Load)
+		jobs, err := m.jobs(s)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -166,8 +185,8 @@ func TestStagesAreTracedOnEveryHost(t *testing.T) {
 }
 
 func TestMeasurementAdaptsToTheHosts(t *testing.T) {
-	m := fourHosts()
-	m.hosts[2].facts.MTU = 1400
+	m := fourHosts(t)
+	m.hosts[2].facts.Hardware.MTU = 1400
 	m.adapt()
 	p, err := m.place(m.setups[0])
 	if err != nil || p.File.MTU != 1400 {
@@ -193,7 +212,7 @@ func TestStepsWithoutANodeAreLeftOut(t *testing.T) {
 }
 
 func TestQueuesReachTheNICAndTheRecipe(t *testing.T) {
-	m := fourHosts()
+	m := fourHosts(t)
 	m.Cluster.Link = cluster.LinkUDP4
 	h := m.hosts[0]
 	h.facts.Queues = 8
@@ -228,8 +247,8 @@ func TestAdviceCanBeFollowed(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"node 2 is silent: run `wirepaxos bench floor replica` there": "node 2 is silent",
-		"bytes were lost: lower --outstanding, or --mtu to that of the path": "bytes were lost: " +
-			"lower --outstanding",
+		"bytes were lost: lower --outstanding, or --frames to those of the ring": "bytes were " +
+			"lost: lower --outstanding",
 		"eth1: --busy-poll defers nothing": "eth1: --busy-poll defers nothing",
 	} {
 		if got := fitText(text); got != want {

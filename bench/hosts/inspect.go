@@ -18,7 +18,6 @@ import (
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/dataplane/nic"
 	"wirepaxos/internal/netlist"
-	"wirepaxos/internal/sys"
 	"wirepaxos/internal/topology"
 	"wirepaxos/internal/uplink"
 )
@@ -37,16 +36,12 @@ type need struct {
 type facts struct {
 	Faults []string // each keeps the measurement from starting
 
-	Boot      string // hosts with the same share a kernel, and so their cores
-	Cores     []int  // the best for a loop first
-	Kernel    string
-	Driver    string
-	MAC       net.HardwareAddr
-	IP        netip.Addr // zero: the interface has no IPv4 address
-	MTU       int
-	Queues    int
-	SpeedMbps int    // 0: unknown
-	CPU       string // its model
+	Boot     string // hosts with the same share a kernel, and so their cores
+	Cores    []int  // the best for a loop first
+	MAC      net.HardwareAddr
+	IP       netip.Addr // zero: the interface has no IPv4 address
+	Queues   int
+	Hardware bench.Host // without what the measurement chooses
 }
 
 func (f *facts) fault(format string, args ...any) {
@@ -55,7 +50,7 @@ func (f *facts) fault(format string, args ...any) {
 
 // inspect reads the facts of this host. It changes nothing.
 func (a *agent) inspect() *facts {
-	f, name := &facts{Kernel: sys.KernelRelease()}, a.need.Interface
+	f, name := &facts{}, a.need.Interface
 	f.Boot, _ = netdev.ReadText("/proc/sys/kernel/random/boot_id") // unknown hosts count as one
 	all, err := nic.List(nic.DefaultDirs())
 	if err != nil {
@@ -68,9 +63,8 @@ func (a *agent) inspect() *facts {
 		return f
 	}
 	i := &all[at]
-	f.Driver, f.MTU = i.Driver, i.MTU
+	f.Hardware = readHardware(i)
 	f.Queues = i.Queues.Usable()
-	f.SpeedMbps, f.CPU = i.SpeedMbps, bench.ReadMachine().CPU
 	f.MAC, _ = net.ParseMAC(i.MAC) // checkInterface reports a missing one
 	f.IP = addressOf(i.Index)
 	f.Cores = topology.Choose(topology.Usable(dataplane.Cores()), i.NUMANode)

@@ -23,11 +23,12 @@ import (
 
 // Files in the directory of a job, which is its working directory.
 const (
-	clusterFile = "cluster.toml"
-	keyFile     = "key"
-	stateDir    = "state"
-	socketFile  = "control"
-	resultFile  = "result.json"
+	clusterFile   = "cluster.toml"
+	keyFile       = "key"
+	stateDir      = "state"
+	socketFile    = "control"
+	resultFile    = "result.json"
+	intervalsFile = "latency.hlog" // a sweep adds the name of each step
 )
 
 // job is the process that a host runs in one sweep.
@@ -44,6 +45,7 @@ type job struct {
 type process struct {
 	child.Process
 	*job
+	record  *record
 	stopped atomic.Bool // by the agent, so its end is no news
 	watched chan struct{}
 }
@@ -55,26 +57,40 @@ func (a *agent) start(ctx context.Context, j *job) (findings []string, err error
 	setup := a.home.layer(setupLayer, a.need.Interface)
 	err = errors.Join(a.writeFiles(j), base.tuneBase(&j.Tuning), setup.tuneSetup(&j.Tuning))
 	if err == nil {
-		err = a.begin(ctx, j)
+		err = a.launch(ctx, j, &record{}, base, setup)
 	}
+	return a.refusals(base, setup), err
+}
+
+// launch starts the process of a job on a NIC that the layers have tuned, and waits for its port.
+func (a *agent) launch(ctx context.Context, j *job, r *record, base, setup *layer) error {
+	err := a.begin(ctx, j, r)
 	if err == nil && j.Tuning.AFXDP {
 		// For the XDP program, i40e has reset its coalescing and ixgbe its RSS table. The node does
 		// not see the undo logs of the layers, so it cannot set them again.
 		err = errors.Join(base.tune(j.Tuning.prompt()), setup.tune(j.Tuning.forLoop()))
 	}
-	return a.refusals(base, setup), err
+	r.NIC = readState(a.need.Interface)
+	return err
+}
+
+// restart starts the job again that was killed.
+func (a *agent) restart(ctx context.Context) error {
+	name, p := a.need.Interface, a.running
+	return a.launch(ctx, p.job, p.record, a.home.layer(baseLayer, name),
+		a.home.layer(setupLayer, name))
 }
 
 // begin starts the process of a job, and waits for its port.
-func (a *agent) begin(ctx context.Context, j *job) error {
+func (a *agent) begin(ctx context.Context, j *job, r *record) error {
 	cmd := exec.Command(a.home.path("wirepaxos"), j.Args...)
 	cmd.Dir = a.home.path(jobDir)
 	cmd.Env = []string{"TMPDIR=" + cmd.Dir, "WIREPAXOS_RUN_DIR=" + cmd.Dir} // no flags of the login
 	if j.IsClient {
 		cmd.Stdout = &stepLines{send: func(m message) { a.sendUnless(ctx, m) }}
 	}
-	p := &process{job: j, watched: make(chan struct{})}
-	if err := p.Begin(j.Name, nil, cmd, nil); err != nil {
+	p := &process{job: j, record: r, watched: make(chan struct{})}
+	if err := p.Begin(j.Name, r, cmd, nil); err != nil {
 		return err
 	}
 	a.running = p
@@ -86,6 +102,13 @@ func (a *agent) begin(ctx context.Context, j *job) error {
 		}
 	}()
 	return a.awaitPort(ctx, p)
+}
+
+// kill ends the process with -9. Its end is not reported.
+func (p *process) kill() {
+	p.stopped.Store(true)
+	p.Kill()
+	<-p.watched
 }
 
 // writeFiles makes the directory of a job, with the identities of its acceptors.
@@ -144,22 +167,22 @@ func (a *agent) answers(p *process) bool {
 
 // stop ends the job, if there is one, and undoes what start did. It returns the finished steps of
 // a client. It returns an error if the job had failed without any.
-func (a *agent) stop() (result *bench.Suite, err error) {
+func (a *agent) stop() (result *bench.Suite, r *record, err error) {
 	if p := a.running; p != nil {
-		p.stopped.Store(true)
-		ended := p.Ended()
+		wasKilled := p.stopped.Swap(true)
+		ended := p.Ended() && !wasKilled
 		if p.IsClient {
 			child.End(&p.Process)
-			result, _ = bench.ReadSuite(a.home.path(jobDir, resultFile)) // missing: it had no step
+			result, _ = bench.ReadResult(a.home.path(jobDir, resultFile)) // missing: it had no step
 		}
-		p.Kill()
-		<-p.watched
+		p.kill()
 		if ended && result == nil {
 			err = p.failure()
 		}
-		a.running = nil
+		r, a.running = p.record, nil
+		err = errors.Join(err, r.readIntervals(a.home.path(jobDir)))
 	}
-	return result, errors.Join(err, a.home.restore(setupLayer), a.home.removeJob())
+	return result, r, errors.Join(err, a.home.restore(setupLayer), a.home.removeJob())
 }
 
 // failure says why a job has ended: by its own error message, if it had one.

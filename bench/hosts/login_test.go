@@ -97,7 +97,7 @@ func TestUploadIsSmall(t *testing.T) {
 }
 
 func TestSlowUploadShowsProgressAndFailures(t *testing.T) {
-	m := fourHosts()
+	m := fourHosts(t)
 	var said strings.Builder
 	m.Output, m.Progress = &said, &said
 	m.hosts[3].loginError.Store(new("no route"))

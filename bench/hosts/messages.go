@@ -26,7 +26,10 @@ const (
 	kindPlan    = "plan"    // a request with a Tuning; the reply has Changes and Findings
 	kindTune    = "tune"    // a request with a Tuning; the reply has Findings
 	kindStart   = "start"   // a request with a Job; the reply has Findings
-	kindStop    = "stop"    // a request; the reply has the Result of a client
+	kindAsk     = "ask"     // a request with a Text for the job's socket; the reply has its Answer
+	kindKill    = "kill"    // a request: kill the job with -9
+	kindRestart = "restart" // a request: start the killed job again
+	kindStop    = "stop"    // a request; the reply has a Record, and the Result of a client
 
 	kindCopied = "copied" // the script has read one more chunk of the program
 	kindHello  = "hello"  // the agent's first message, with its directory as Text
@@ -49,6 +52,9 @@ type message struct {
 	Tuning  *tuning      `json:"tuning,omitempty"`
 	Job     *job         `json:"job,omitempty"`
 	Result  *bench.Suite `json:"result,omitempty"`
+	Record  *record      `json:"record,omitempty"`
+
+	Answer json.RawMessage `json:"answer,omitempty"`
 
 	Probe    *probe   `json:"probe,omitempty"`
 	Paths    []path   `json:"paths,omitempty"`

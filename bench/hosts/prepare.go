@@ -15,15 +15,13 @@ import (
 
 // inspect connects to all hosts and reads their facts. It returns the faults of all together.
 func (m *measurement) inspect(ctx context.Context, p *program) error {
-	plan, err := m.plan(cluster.TransportAFXDP)
+	plan, err := m.plan(cluster.TransportAFXDP, m.Cluster.Load)
 	if err != nil {
 		return err
 	}
-	wanted := need{Force: m.Force, Core: m.Core, Frames: m.frames(),
+	m.assignNodes(plan)
+	wanted := need{Force: m.Force, Frames: m.frames(cluster.TransportAFXDP),
 		AFXDP: m.uses((*setup).usesAFXDP)}
-	for i, h := range m.hosts {
-		h.role = fmt.Sprint(plan.File.Nodes[i].Roles, " ", i+1)
-	}
 	m.say("Copying wirepaxos to %d hosts, %s each, and checking them.", len(m.hosts),
 		megabytes(len(p.packed)))
 	if p.isDynamic {
@@ -37,7 +35,7 @@ func (m *measurement) inspect(ctx context.Context, p *program) error {
 			return err
 		}
 		own := wanted
-		own.Interface = h.iface
+		own.Interface, own.Core = h.iface, m.coreOf(h)
 		if m.Cluster.Storage == cluster.StorageWAL {
 			own.LogDir = m.Cluster.StateDir
 		}
@@ -90,6 +88,10 @@ func (m *measurement) faultsOf(h *host) error {
 	if !m.sendsRawFrames() && h.facts.MAC != nil && !h.facts.IP.IsValid() {
 		faults = append(faults, h.iface+" has no IPv4 address: give it one with `ip address add`")
 	}
+	if mtu := h.facts.Hardware.MTU; mtu != 0 && mtu < m.Cluster.MTU {
+		faults = append(faults, fmt.Sprintf("%s has an MTU of %d: raise it with `ip link set dev "+
+			"%[1]s mtu %[3]d`, or lower --mtu", h.iface, mtu, m.Cluster.MTU))
+	}
 	if len(faults) == 0 {
 		return nil
 	}
@@ -100,13 +102,16 @@ func (m *measurement) faultsOf(h *host) error {
 func (m *measurement) adapt() {
 	var mtus []int
 	for _, h := range m.hosts {
-		mtus = append(mtus, h.facts.MTU)
+		mtus = append(mtus, h.facts.Hardware.MTU)
 	}
-	if smallest := slices.Min(mtus); smallest != slices.Max(mtus) {
+	if m.Cluster.MTU != 0 {
+		m.note("No packet is longer than %d bytes (--mtu).", m.Cluster.MTU)
+	} else if smallest := slices.Min(mtus); smallest != slices.Max(mtus) {
 		m.Cluster.MTU = smallest
 		m.note("The interfaces differ in their MTU, so all nodes use %d.", smallest)
 	}
-	if crowded := chooseCores(m.hosts, m.Core); crowded != nil {
+	m.noteLayout()
+	if crowded := chooseCores(m.hosts, m.Cores); crowded != nil {
 		m.note("There is no free core for a loop on %s. Those loops are not pinned, and their "+
 			"wake-ups dominate the latency.", strings.Join(crowded, ", "))
 	}
@@ -140,10 +145,10 @@ func hostNames(hosts []*host) (names []string) {
 
 // chooseCores gives each loop the wanted core, or else the best free one of its machine. One core
 // must be left for interrupts and other threads. It names the hosts whose loops get none.
-func chooseCores(hosts []*host, wanted *int) (crowded []string) {
-	if wanted != nil {
-		for _, h := range hosts {
-			h.core = max(*wanted, dataplane.NoCore)
+func chooseCores(hosts []*host, wanted []int) (crowded []string) {
+	if len(wanted) > 0 {
+		for i, h := range hosts {
+			h.core = max(wanted[i%len(wanted)], dataplane.NoCore)
 		}
 		return nil
 	}
@@ -171,9 +176,7 @@ func (m *measurement) announce(ctx context.Context) error {
 	if _, err := m.place(m.setups[0]); err != nil {
 		return fmt.Errorf("the hosts make no cluster: %w", err)
 	}
-	all := setup{transport: m.setups[0].transport,
-		busyPoll: m.uses((*setup).polls)}
-	replies, err := m.ask(ctx, kindPlan, &all)
+	replies, err := m.planChanges(ctx)
 	if err != nil {
 		return err
 	}
@@ -184,7 +187,7 @@ func (m *measurement) announce(ctx context.Context) error {
 			core = fmt.Sprint("core ", h.core)
 		}
 		about := h.describe()
-		m.say("  %s: %s, %s, %s (%s, %s), Linux %s", h.name, h.role, core, h.iface, about.Driver,
+		m.say("  %s: %s, %s, %s (%s, %s), Linux %s", h.name, h.role(), core, h.iface, about.Driver,
 			about.LinkText(), about.Kernel)
 	}
 	for _, note := range m.sweep().Notes {
@@ -192,16 +195,38 @@ func (m *measurement) announce(ctx context.Context) error {
 	}
 	m.say("\nThese changes last until the end of the measurement:")
 	m.say("  all hosts: a temporary directory, and the processes of wirepaxos")
-	if all.usesAFXDP() {
+	if m.uses((*setup).usesAFXDP) {
 		m.say("  all hosts: an XDP program on the interface; a driver may reset the link for it")
 	}
-	for _, line := range m.merge(func(h *host) []string { return replies[h.index].Changes }) {
+	for _, line := range m.merge(func(h *host) []string { return h.changes }) {
 		m.say("  %s", line)
 	}
 	if m.DryRun {
 		m.takeFindings(replies)
 	}
 	return nil
+}
+
+// planChanges asks the hosts what the set-ups will change, and returns the findings of each host.
+// A transport's set-up that polls needs all the changes of its others.
+func (m *measurement) planChanges(ctx context.Context) ([]message, error) {
+	all := make([]message, len(m.hosts))
+	for _, transport := range transports {
+		isOver := func(s *setup) bool { return s.transport == transport }
+		if !m.uses(isOver) {
+			continue
+		}
+		polls := m.uses(func(s *setup) bool { return isOver(s) && s.busyPoll })
+		replies, err := m.ask(ctx, kindPlan, &setup{transport: transport, busyPoll: polls})
+		if err != nil {
+			return nil, err
+		}
+		for i, h := range m.hosts {
+			h.changes = appendNew(h.changes, replies[i].Changes...)
+			all[i].Findings = appendNew(all[i].Findings, replies[i].Findings...)
+		}
+	}
+	return all, nil
 }
 
 // tune makes the changes that all set-ups share.

@@ -13,8 +13,8 @@ import (
 )
 
 // probed returns four hosts that have probed each other. spoil changes what each has found.
-func probed(spoil func(h *host, p *path)) *measurement {
-	m := fourHosts()
+func probed(t *testing.T, spoil func(h *host, p *path)) *measurement {
+	m := fourHosts(t)
 	for _, h := range m.hosts {
 		for range m.hosts {
 			p := path{Frame: true, Datagram: true, Socket: "eth1", Route: "eth1"}
@@ -49,7 +49,7 @@ func TestSetupsFollowWhatArrives(t *testing.T) {
 		{func(h *host, _ *path) { h.portBusy = true }, ethernet, false, "b: another process has"},
 		{func(h *host, _ *path) { h.facts.IP = netip.Addr{} }, ethernet, false, "has no IPv4"},
 	} {
-		m := probed(func(h *host, p *path) {
+		m := probed(t, func(h *host, p *path) {
 			if h.name == "b" {
 				c.onB(h, p)
 			}
@@ -67,7 +67,7 @@ func TestSetupsFollowWhatArrives(t *testing.T) {
 }
 
 func TestNamedLinkIsKept(t *testing.T) {
-	m := probed(func(_ *host, p *path) { p.Frame = false })
+	m := probed(t, func(_ *host, p *path) { p.Frame = false })
 	m.KeepLink = true
 	if err := m.chooseLink(); err == nil || !strings.Contains(err.Error(), "use --link udp4") {
 		t.Errorf("got %v, and the link %s", err, m.Cluster.Link)

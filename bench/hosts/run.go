@@ -13,14 +13,18 @@ import (
 
 	"wirepaxos/bench"
 	"wirepaxos/bench/rig"
+	"wirepaxos/paxos/cluster"
 )
 
 // Result is what Run has measured.
 type Result struct {
-	Suite *bench.Suite // one sweep, with a series for each set-up
+	Suite *bench.Suite // one scenario, with a series for each set-up
 	// Recipe has the commands that run the set-up with the lowest latency, after their hosts.
-	Recipe []string
-	Legend string // explains the floor, if it was measured
+	Recipe  []string
+	Fastest string // names that set-up
+	Legend  string // explains the floor, if it was measured
+
+	files files
 }
 
 // measurement is one call of Run.
@@ -29,6 +33,7 @@ type measurement struct {
 	hosts  []*host
 	setups []*setup
 	suite  *bench.Suite
+	files  files
 	exits  chan *host // whose jobs have ended by themselves
 }
 
@@ -37,7 +42,7 @@ type host struct {
 	*connection // nil if ssh did not start
 	index       int
 	name, iface string
-	role        string // "replica 1"
+	nodes       []cluster.Node // without their addresses
 	facts       facts
 	core        int
 
@@ -45,14 +50,27 @@ type host struct {
 	loginError atomic.Pointer[string] // nil: none; "" once it is printed
 	portBusy   bool                   // another process has the UDP port
 	paths      []path                 // to each host
+	changes    []string               // of its tuning
 	findings   []string
 	mode       string // the slowest in which its XDP program ran
 }
 
-func (h *host) describe() bench.Host {
-	f := &h.facts
-	return bench.Host{Name: h.name, Role: h.role, CPU: f.CPU, Kernel: f.Kernel, Interface: h.iface,
-		Driver: f.Driver, SpeedMbps: f.SpeedMbps, MTU: f.MTU, Mode: h.mode}
+func newMeasurement(c Config) *measurement {
+	m := &measurement{Config: c, setups: c.setups(), suite: bench.NewSweep(c.Command),
+		files: files{}, exits: make(chan *host, len(c.Hosts))}
+	for i, name := range c.Hosts {
+		m.hosts = append(m.hosts, &host{index: i, name: name,
+			iface: c.Interfaces[i%len(c.Interfaces)]})
+	}
+	sc := m.sweep()
+	if len(c.Sizes) > 1 {
+		sc.Sizes = c.Sizes
+	}
+	if c.Kills > 0 {
+		sc.Name, sc.Title = bench.RunsScenario, "the leader is killed with -9 under an open loop"
+		m.Rounds = 1 // each kill is a repetition
+	}
+	return m
 }
 
 // Run measures the hosts, and returns when they are cleaned up. After an error, and when ctx
@@ -66,12 +84,7 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &measurement{Config: c, setups: c.setups(), suite: bench.NewSweep(c.Command),
-		exits: make(chan *host, len(c.Hosts))}
-	for i, name := range c.Hosts {
-		m.hosts = append(m.hosts, &host{index: i, name: name,
-			iface: c.Interfaces[i%len(c.Interfaces)]})
-	}
+	m := newMeasurement(c)
 	err = m.inspect(ctx, p)
 	if err == nil {
 		err = m.reach(ctx)
@@ -182,7 +195,9 @@ func (m *measurement) measure(ctx context.Context) error {
 		return err
 	}
 	m.say("")
-	m.tryBusyPolling(ctx)
+	for _, transport := range transports {
+		m.tryBusyPolling(ctx, transport)
+	}
 	var failures []error
 	for round := 1; round <= m.Rounds; round++ {
 		for _, s := range m.setups {
@@ -207,33 +222,52 @@ func (m *measurement) measure(ctx context.Context) error {
 	return errors.Join(context.Cause(ctx), errors.Join(failures...)) // the cause before its effects
 }
 
-// measureRound sweeps a set-up once. Its later rounds repeat the steps of its first.
+// measureRound runs a set-up once.
 func (m *measurement) measureRound(ctx context.Context, s *setup, round int) error {
 	m.say("Round %d of %d: %s", round, m.Rounds, s.series)
-	result, err := m.runSweep(ctx, s, m.Cluster.Load)
-	if result == nil {
+	o, err := m.runSetup(ctx, s)
+	if o.jobs != nil {
+		m.files.addRun(fmt.Sprint(s.series, " round ", round), m.hosts, o.jobs, o.records)
+	}
+	if o.result == nil {
 		return err
 	}
-	own := &result.Scenarios[0]
-	err = cmp.Or(err, checkAllAnswered(own.Points))
+	own := &o.result.Scenarios[0]
+	if !s.kills { // else the leader has been away on purpose
+		err = cmp.Or(err, checkAllAnswered(own.Points))
+	}
 	m.takeModes(own.Points)
 	if err != nil && (round == 1 || ctx.Err() == nil) { // Ctrl-C leaves earlier rounds whole
 		m.sweep().Incomplete = append(m.sweep().Incomplete, s.series)
 	}
-	m.suite.Machine = result.Machine
+	m.suite.Machine = o.result.Machine
 	m.sweep().AddRound(s.series, round, own.Points)
 	if err == nil {
 		for _, note := range own.Notes {
 			m.sweep().AddNote(s.series, note)
 		}
 	}
-	s.steps = nil
-	for i := range own.Points {
-		s.steps = append(s.steps, own.Points[i].Config.Clients)
+	if len(o.kills) > 0 {
+		return errors.Join(err, m.addKills(s, &own.Points[0], o.kills))
+	}
+	if found := rig.StepsToRepeat(own.Points); found != nil {
+		s.steps = found
 	}
 	for _, u := range own.Setups() {
 		m.say("  %s", u.Line())
 	}
+	return err
+}
+
+// addKills adds the kills during the run of a set-up to the result.
+func (m *measurement) addKills(s *setup, run *bench.Point, kills []bench.Failover) error {
+	p, err := m.plan(s.transport, s.load)
+	if err != nil {
+		return err
+	}
+	run.Series = s.series
+	point, err := run.WithFailovers(kills, p.File.Timing)
+	m.sweep().Failovers = append(m.sweep().Failovers, point)
 	return err
 }
 
@@ -263,7 +297,7 @@ func checkAllAnswered(steps []bench.Point) error {
 func (m *measurement) takeModes(steps []bench.Point) {
 	for i := range steps {
 		for _, n := range steps[i].Nodes {
-			at := slices.IndexFunc(m.hosts, func(h *host) bool { return h.role == n.Name })
+			at := slices.IndexFunc(m.hosts, func(h *host) bool { return h.role() == n.Name })
 			if at >= 0 && n.Setup != nil {
 				m.hosts[at].mode = bench.LesserMode(m.hosts[at].mode, n.Setup.Mode)
 			}
@@ -271,34 +305,30 @@ func (m *measurement) takeModes(steps []bench.Point) {
 	}
 }
 
-// floorLegends explain the floor beside each layout.
-var floorLegends = map[string]string{
-	rig.LayoutReplicas: "The floor sends the same bytes over the same hops with no protocol.",
-	rig.LayoutProcessPerRole: "The floor sends the same bytes with no protocol. It takes three " +
-		"hops, and the separate roles take four.",
-}
-
-// tryBusyPolling runs a cluster that polls for a moment, and leaves such set-ups out unless all
-// nodes report that they do.
-func (m *measurement) tryBusyPolling(ctx context.Context) {
-	at := slices.IndexFunc(m.setups, (*setup).polls)
-	if at < 0 {
+// tryBusyPolling runs a cluster that polls over a transport for a moment, and leaves such set-ups
+// out unless all nodes report that they do.
+func (m *measurement) tryBusyPolling(ctx context.Context, transport cluster.Transport) {
+	polls := func(s *setup) bool { return s.busyPoll && s.transport == transport }
+	at := slices.IndexFunc(m.setups, polls)
+	if at < 0 || ctx.Err() != nil {
 		return
 	}
-	m.say("Trying busy polling")
-	trial, load := *m.setups[at], m.Cluster.Load
-	trial.steps, load.Duration = []int{1}, min(load.Duration, 200*time.Millisecond)
-	result, err := m.runSweep(ctx, &trial, load)
+	trial := *m.setups[at]
+	m.say("Trying %s", trial.name)
+	trial.steps, trial.kills = []int{1}, false
+	trial.load.Rate, trial.load.Outstanding = 0, 1
+	trial.load.Duration = min(trial.load.Duration, 200*time.Millisecond)
+	o, err := m.runSetup(ctx, &trial)
 	if err == nil {
-		err = m.whyNoPolling(result.Scenarios[0].Points[0].Nodes)
+		err = m.whyNoPolling(o.result.Scenarios[0].Points[0].Nodes)
 	}
 	if err != nil && ctx.Err() == nil {
-		m.setups = slices.DeleteFunc(m.setups, (*setup).polls)
-		m.say("  %s", m.note("Busy polling is left out: %v.", err))
+		m.setups = slices.DeleteFunc(m.setups, polls)
+		m.say("  %s", m.note("%s is left out: %v.", trial.name, err))
 	}
 }
 
-// whyNoPolling returns what the nodes say that do not poll their NIC. Node i is on host i.
+// whyNoPolling returns what the nodes say that do not poll their NIC. Loop i is on host i.
 func (m *measurement) whyNoPolling(nodes []bench.Node) error {
 	lines := m.merge(func(h *host) []string {
 		switch s := nodes[h.index].Setup; {
@@ -322,20 +352,16 @@ func (m *measurement) result() *Result {
 	}
 	sc.TookS = time.Since(m.suite.Began).Seconds()
 	m.suite.TookS = sc.TookS
-	for _, p := range sc.Points { // the machine is described by its worst step
-		for _, run := range p.Runs {
-			m.suite.StealPercent = max(m.suite.StealPercent, run.StealPercent)
-		}
-	}
-	r := &Result{Suite: m.suite}
+	m.suite.TakeSteal()
+	r := &Result{Suite: m.suite, Fastest: sc.BySize()[0].Fastest(), files: m.files}
 	for _, h := range m.hosts {
 		sc.Hosts = append(sc.Hosts, h.describe())
 	}
 	if m.uses(func(s *setup) bool { return s.floor }) {
-		r.Legend = m.note("%s", floorLegends[layouts[len(m.hosts)]])
+		r.Legend = m.note("%s", m.floorLegend())
 	}
 	for _, s := range m.setups {
-		if s.series == sc.Fastest() {
+		if s.series == r.Fastest {
 			r.Recipe = m.merge(func(h *host) []string { return m.recipe(h, s) })
 		}
 	}

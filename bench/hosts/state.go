@@ -63,7 +63,10 @@ func (s state) addInterface(a *netlink.LinkAttrs) {
 	channels, _ := ethtool.GetChannels(a.Name)
 	ring, _ := ethtool.GetRing(a.Name)
 	coalesce, _ := ethtool.GetCoalesce(a.Name)
-	for _, all := range []any{channels, ring, coalesce} {
+	pause, _ := ethtool.GetPause(a.Name)
+	eee, _ := ethtool.GetEEE(a.Name)
+	add("EEE enabled", eee.Enabled)
+	for _, all := range []any{channels, ring, coalesce, pause} {
 		for field, value := range fieldsOf(all) {
 			add(field, value)
 		}
@@ -135,7 +138,7 @@ func (h home) compare() (differences []string, err error) {
 func (m *measurement) reportState() {
 	lines := m.merge(func(h *host) []string { return h.clean.Changes })
 	if lines == nil {
-		m.say("All hosts are as they were in what was compared: %s.", compared)
+		m.say("All hosts are as they were before. These settings were checked: %s.", compared)
 		return
 	}
 	m.say("The hosts are cleaned up, but differ from before:")

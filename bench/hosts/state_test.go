@@ -25,7 +25,7 @@ func TestLastingChangeIsReported(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m, output := fourHosts(), &strings.Builder{}
+		m, output := fourHosts(t), &strings.Builder{}
 		m.Output = output
 		for _, h := range m.hosts {
 			h.connection = &connection{clean: &message{}}

@@ -7,22 +7,31 @@ import (
 	"slices"
 
 	"wirepaxos/bench"
-	"wirepaxos/bench/rig"
+	"wirepaxos/paxos/cluster"
 )
 
-// runSweep starts a new cluster, lets its client sweep, and stops it. It ends early with ctx, or
+// outcome is what one run of a set-up has left.
+type outcome struct {
+	result  *bench.Suite // the client's; nil: it has finished no step
+	kills   []bench.Failover
+	jobs    []*job    // indexed like the hosts; nil: the host has none
+	records []*record // likewise
+}
+
+// runSetup starts a new cluster, lets its client measure, and stops it. It ends early with ctx, or
 // when a server fails. Then it returns both an error and the finished steps, if there are any.
-func (m *measurement) runSweep(ctx context.Context, s *setup, load rig.Load) (*bench.Suite, error) {
-	jobs, err := m.jobs(s, load)
+func (m *measurement) runSetup(ctx context.Context, s *setup) (o outcome, err error) {
+	o.jobs, err = m.jobs(s)
 	if err != nil {
-		return nil, err
+		return outcome{}, err
 	}
+	o.records = make([]*record, len(m.hosts))
 	last := len(m.hosts) - 1
 	client := m.hosts[last:]
 	servers := slices.DeleteFunc(slices.Clone(m.hosts[:last]),
-		func(h *host) bool { return jobs[h.index] == nil })
+		func(h *host) bool { return o.jobs[h.index] == nil })
 	start := func(h *host) error {
-		reply, err := h.call(ctx, message{Kind: kindStart, Job: jobs[h.index]})
+		reply, err := h.call(ctx, message{Kind: kindStart, Job: o.jobs[h.index]})
 		h.findings = appendNew(h.findings, reply.Findings...)
 		return err
 	}
@@ -31,36 +40,58 @@ func (m *measurement) runSweep(ctx context.Context, s *setup, load rig.Load) (*b
 		err = m.each(ctx, client, start)
 	}
 	if err != nil && ctx.Err() != nil {
-		return nil, err // the agents stop their jobs when the connections end
+		return outcome{}, err // the agents stop their jobs when the connections end
 	}
+	var duringErr error
 	if err == nil {
-		select {
-		case <-ctx.Done():
-		case <-m.exits:
-		}
+		o.kills, duringErr = m.accompany(ctx, s)
 	}
-	var result *bench.Suite
-	always := context.WithoutCancel(ctx)
-	clientErr := m.each(ctx, client, func(h *host) error {
-		reply, err := h.call(always, message{Kind: kindStop})
-		result = reply.Result
+	stop := func(h *host) error {
+		reply, err := h.call(context.WithoutCancel(ctx), message{Kind: kindStop})
+		o.records[h.index] = reply.Record
+		if h.runs(cluster.Client) {
+			o.result = reply.Result
+		}
 		return err
-	})
-	serverErr := m.each(ctx, servers, func(h *host) error {
-		_, err := h.call(ctx, message{Kind: kindStop})
-		return err
-	})
+	}
+	clientErr := m.each(ctx, client, stop)
+	serverErr := m.each(ctx, servers, stop)
 	for len(m.exits) > 0 { // an agent reports none after its reply
 		<-m.exits
 	}
 	m.reportFindings()
-	if result != nil {
-		fitSteps(result.Scenarios[0].Points)
+	if o.result != nil {
+		fitSteps(o.result.Scenarios[0].Points)
 	}
 	// A server's failure explains that of the client.
-	err = cmp.Or(context.Cause(ctx), err, serverErr, clientErr)
-	if err == nil && result == nil {
+	err = cmp.Or(context.Cause(ctx), err, serverErr, clientErr, duringErr)
+	if err == nil && o.result == nil {
 		err = errors.New("the client ended without a result")
 	}
-	return result, err
+	return o, err
 }
+
+// accompany chooses the leader and kills it, as far as a set-up needs that, and then waits until a
+// job or ctx ends.
+func (m *measurement) accompany(ctx context.Context, s *setup) (kills []bench.Failover, err error) {
+	if m.choosesLeader(s) {
+		_, err = m.lead(ctx, false)
+		if errors.Is(err, errJobEnded) { // a short sweep can end between two questions
+			err = nil
+		}
+	}
+	if err == nil && s.kills {
+		kills, err = m.killLeaders(ctx)
+	}
+	if err != nil {
+		return kills, err
+	}
+	select {
+	case <-ctx.Done():
+	case <-m.exits:
+	}
+	return kills, nil
+}
+
+// choosesLeader reports whether a set-up has several nodes that could lead.
+func (m *measurement) choosesLeader(s *setup) bool { return !s.floor && !m.separatesRoles() }

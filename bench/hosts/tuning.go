@@ -31,7 +31,7 @@ type tuning struct {
 	AFXDP    bool
 	BusyPoll bool
 	Queues   int      // 0: as they are
-	Frames   nic.Rule // matches the frames of AF_XDP
+	Frames   nic.Rule // matches the frames of the set-up
 	Steers   bool     // a rule must bring them to queue 0
 }
 
@@ -92,7 +92,7 @@ func (l *layer) tuneBase(t *tuning) error {
 // tuneSetup makes the changes that only one set-up needs. The loop has queue 0.
 func (l *layer) tuneSetup(t *tuning) error {
 	if !t.AFXDP {
-		return nil
+		return l.tuneUDP(t)
 	}
 	// Else the node would do this, and leave an undo log on the host.
 	if _, err := nic.PrepareXDP(l.Options, l.name); err != nil {
@@ -110,6 +110,24 @@ func (l *layer) tuneSetup(t *tuning) error {
 		l.Logf("%v", err) // frames may take the slow path, which only costs speed
 	}
 	return nil
+}
+
+// tuneUDP prepares for a UDP socket that busy-polls. It polls only the queue of its first datagram,
+// so all must arrive on the queue whose interrupts are deferred.
+func (l *layer) tuneUDP(t *tuning) error {
+	if !t.BusyPoll {
+		return nil
+	}
+	if t.Steers {
+		err := nic.Steer(l.Options, l.name, t.Frames, nic.SteerAuto)
+		if err != nil && !l.DryRun {
+			return fmt.Errorf("%s cannot steer the datagrams to one queue: add --queues 1", l.name)
+		}
+	}
+	var values nic.Tuning
+	values.BusyPolling() // Tune would judge it by what an AF_XDP socket can poll
+	return l.tune(nic.Tuning{DeferHardIRQs: values.DeferHardIRQs,
+		GroFlushTimeout: values.GroFlushTimeout, Queue: new(uint32(0))})
 }
 
 // maxWakeUs is how long an idle core may take to wake. Deeper sleep would slow only the set-ups

@@ -273,3 +273,15 @@ func TestPlotsAreXML(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestSweepBeginsWithItsTables(t *testing.T) {
+	s := bench.NewSweep("")
+	s.Scenarios[0].AddRound("afxdp", 1, []bench.Point{{Config: bench.Config{Clients: 1},
+		Runs: []bench.Run{{ValuesPerS: 1000, DurationS: 1,
+			Timelines: []*bench.Timeline{{ClientMs: 500}}}}}})
+	page := report(t, s)["index.html"]
+	table, warning := strings.Index(page, "<td>1 client"), strings.Index(page, "was suspended")
+	if table < 0 || warning < table || strings.Contains(page, `class="warn"`) {
+		t.Errorf("want the table, and then a warning that is not bold:\n%s", page)
+	}
+}

@@ -8,9 +8,26 @@ import (
 	"wirepaxos/bench"
 )
 
-// clientPlots draws the files of clients. Each plot names their settings, since it may be published
-// without the page.
-func clientPlots(sc *bench.Scenario) ([]*chart, error) {
+// clientPlots draws the files of clients, each size of a sweep on its own. The plots of all sizes
+// but the smallest have it in their names.
+func clientPlots(sc *bench.Scenario) (all []*chart, err error) {
+	for i, part := range sc.BySize() {
+		plots, err := plotsOfSize(part)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range plots {
+			if i > 0 {
+				c.name += fmt.Sprint("-", part.Points[0].Config.ValueSize)
+			}
+			all = append(all, c)
+		}
+	}
+	return all, nil
+}
+
+// plotsOfSize names the settings in each plot, since it may be published without the page.
+func plotsOfSize(sc *bench.Scenario) ([]*chart, error) {
 	draw := runPlots
 	if sc.Name == bench.SweepScenario {
 		draw = sweepPlots

@@ -18,40 +18,50 @@ func (l Load) withoutValues() Load {
 	return l
 }
 
-// awaitNodes begins the first step of a sweep once all nodes answer. After Load.Ready it begins
-// without the silent ones, and the result warns of them.
+// awaitNodes begins the first load once all nodes answer, and the right one leads. After Load.Ready
+// it begins without that, and the result warns of silent nodes.
 func (c *clients) awaitNodes() error {
-	var silent []string
+	var missing []string
 	for _, l := range c.loops {
 		if l.began == 0 {
 			return nil
 		}
 		if dataplane.Now() < l.began+int64(c.cfg.Load.Ready) {
-			silent = append(silent, l.silentNodes()...)
+			missing = append(missing, l.missing(paxos.NodeID(c.cfg.Leader))...)
 		}
 	}
-	if silent == nil {
-		c.awaitsNodes = false
-		return c.nextStep(c.cfg.Sweep.next)
+	first, progress := c.cfg.Load, c.cfg.Progress
+	if s := c.cfg.Sweep; s != nil {
+		first, progress = s.next(), s.Progress
 	}
-	if names := strings.Join(silent, ", "); names != c.awaited {
-		c.awaited = names
-		fmt.Fprintf(c.cfg.Sweep.Progress, "Waiting up to %v (--ready) for an answer of %s.\n",
-			c.cfg.Load.Ready, names)
+	if missing == nil {
+		c.awaitsNodes = false
+		return c.nextStep(first)
+	}
+	if text := strings.Join(missing, ", "); text != c.awaited && progress != nil {
+		c.awaited = text
+		fmt.Fprintf(progress, "Waiting up to %v (--ready) for %s.\n", c.cfg.Load.Ready, text)
 	}
 	return nil
 }
 
-// silentNodes names the processes that do not answer a survey.
-func (l *clientLoop) silentNodes() (names []string) {
+// missing names what the client still waits for. leader is the node that shall lead, or 0.
+func (l *clientLoop) missing(leader paxos.NodeID) []string {
 	answers := l.survey().answers
 	if answers[l.id] == nil { // the loop has ended
 		return nil
 	}
+	var silent []string
 	for id := range paxos.NodeID(paxos.MaxNodes) {
 		if l.names[id] != "" && answers[id] == nil {
-			names = append(names, l.names[id])
+			silent = append(silent, l.names[id])
 		}
 	}
-	return names
+	switch s := answers[leader]; {
+	case silent != nil:
+		return []string{"an answer of " + strings.Join(silent, ", ")}
+	case s != nil && s.Ballot == 0:
+		return []string{l.names[leader] + " to lead"}
+	}
+	return nil
 }

@@ -27,6 +27,7 @@ type ClientConfig struct {
 	Linger   bool       // keep running after the load ends, until Stop
 	Survey   bool       // the report describes every node; not with Linger
 	Sweep    *LoadSweep // if not nil, Load is its first step; not with Linger or SessionFile
+	Leader   uint16     // with Survey, the load begins once this node leads; 0: any may
 
 	// SessionFile persists client sessions across runs; "" disables that. With several groups, each
 	// has its own file, with the suffix -g and the group number.
@@ -44,13 +45,13 @@ type clients struct {
 	counted bool           // progress reporting has started
 	cpu     bench.CPUTimes // CPU times at the start
 
-	awaitsNodes bool   // a sweep has not begun its first step: see awaitNodes
+	awaitsNodes bool   // the first load has not begun: see awaitNodes
 	awaited     string // the nodes that its last line named
 }
 
 func newClients(cfg *ClientConfig) *clients {
 	return &clients{cfg: cfg, held: cfg.Survey, cpu: bench.ReadCPUTimes(),
-		awaitsNodes: cfg.Survey && cfg.Sweep != nil}
+		awaitsNodes: cfg.Survey && (cfg.Sweep != nil || cfg.Leader != 0)}
 }
 
 // clientLoop is the client of one group.
@@ -94,8 +95,9 @@ func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*cl
 		if err := sweep.plan(load, f.Sessions); err != nil {
 			return nil, nil, err
 		}
-		load = sweep.next
+		load = sweep.next()
 		s.Unopened = sweep.maxClients - load.Clients
+		s.MaxValue = slices.Max(sweep.sizes)
 	}
 	if path := c.cfg.SessionFile; path != "" {
 		if several {
@@ -113,7 +115,8 @@ func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*cl
 		}
 		load.Clients = max(load.Clients, len(s.Resume))
 	}
-	s.Sessions, s.Outstanding, s.MaxValue = load.Clients+s.Unopened, load.Outstanding, load.Size
+	s.Sessions, s.Outstanding = load.Clients+s.Unopened, load.Outstanding
+	s.MaxValue = max(s.MaxValue, load.Size)
 	if s.Sessions > f.Sessions {
 		return nil, nil, fmt.Errorf("--clients %d: %s keeps %d sessions: raise sessions there, or "+
 			"take fewer", s.Sessions, f.Name, f.Sessions)
@@ -133,7 +136,7 @@ func (c *clients) add(f *cluster.File, nodes []uint16, i int, several bool) (*cl
 
 // newLoad returns the load of a client in group i. Each gets its own seed for open-loop arrivals.
 func (c *clients) newLoad(load Load, id paxos.NodeID, i int) (*bench.Load, error) {
-	l, err := load.start(uint64(id) + uint64(i)<<16)
+	l, err := bench.NewLoad(load.config(uint64(id) + uint64(i)<<16))
 	if err == nil && c.cfg.Survey {
 		l.Hold()
 	}
@@ -213,7 +216,7 @@ func (c *clients) advance(h *Host) error {
 			return err
 		}
 		if !s.over {
-			return c.nextStep(s.next)
+			return c.nextStep(s.next())
 		}
 	}
 	c.done = true

@@ -269,7 +269,7 @@ func (p *Process) command() {
 		p.Args = append(p.Args, "--write-time", config.WriteTime.String())
 	}
 	if p.IsClient {
-		p.Args = append(p.Args, config.Load.flags()...)
+		p.Args = append(p.Args, config.Load.Flags()...)
 		p.Args = append(p.Args, "--linger", fmt.Sprintf("--progress=%v", config.Output != nil))
 	}
 }

@@ -37,6 +37,9 @@ const layouts = LayoutAuto + ", " + LayoutReplicas + ", " + LayoutPacked + ", " 
 // LeastMTU is the minimum Config.MTU, which every IPv4 host accepts.
 const LeastMTU = 576
 
+// MaxLearners is the maximum Config.Learners.
+const MaxLearners = 16
+
 // Config is a cluster on this machine and its load. NewConfig returns the defaults.
 type Config struct {
 	Transport cluster.Transport
@@ -116,7 +119,7 @@ func (c *Config) check() error {
 		name        string
 		have, limit int
 	}{{"acceptors", c.Acceptors, paxos.MaxAcceptors},
-		{"proposers", c.Proposers, cluster.MaxProposers}, {"learners", c.Learners, 16},
+		{"proposers", c.Proposers, cluster.MaxProposers}, {"learners", c.Learners, MaxLearners},
 		{"groups", c.Groups, netlab.MaxQueues}} {
 		if n.have < 1 || n.have > n.limit {
 			return fmt.Errorf("%s %d: want 1 to %d", n.name, n.have, n.limit)
@@ -240,30 +243,28 @@ func (l *Load) Check() error {
 	return nil
 }
 
-// config returns the load as a closed loop.
-func (l *Load) config() bench.LoadConfig {
-	return bench.LoadConfig{
+// config returns the load of one client. seed determines its open-loop arrival times.
+func (l *Load) config(seed uint64) bench.LoadConfig {
+	c := bench.LoadConfig{
 		Sessions: l.Clients, Outstanding: l.Outstanding, Size: l.Size, Values: l.Values,
 		DurationNs: int64(l.Duration), WarmupNs: int64(l.Warmup), ReadyNs: int64(l.Ready),
 		Sampled: l.Sampled,
 	}
-}
-
-// start returns the load of one client. seed determines its open-loop arrival times.
-func (l *Load) start(seed uint64) (*bench.Load, error) {
-	c := l.config()
 	if l.Rate != 0 {
 		c.Rate, c.Arrivals, c.Seed = l.Rate, l.Arrivals, seed
 	}
-	return bench.NewLoad(c)
+	return c
 }
 
-// flags returns the load as flags of `wirepaxos client`.
-func (l *Load) flags() []string {
+// Flags returns the load as flags of `wirepaxos client`.
+func (l *Load) Flags() []string {
 	w := []string{
 		"--size", fmt.Sprint(l.Size), "--outstanding", fmt.Sprint(l.Outstanding),
 		"--clients", fmt.Sprint(l.Clients), "--warmup", l.Warmup.String(),
-		"--ready", l.Ready.String(), "--values", fmt.Sprint(l.Values),
+		"--ready", l.Ready.String(),
+	}
+	if l.Values > 0 {
+		w = append(w, "--values", fmt.Sprint(l.Values))
 	}
 	if l.Duration > 0 {
 		w = append(w, "--duration", l.Duration.String())
@@ -276,13 +277,17 @@ func (l *Load) flags() []string {
 
 // String says what the load is.
 func (l Load) String() string {
-	under := fmt.Sprintf("%s of %s", english.Count(l.Outstanding, "outstanding value"),
-		english.Count(l.Size, "byte"))
-	if l.Rate != 0 {
-		under = fmt.Sprintf("%.0f values/s of %d bytes due (%s), at most %d each in flight", l.Rate,
-			l.Size, l.Arrivals, l.Outstanding)
+	clients, size := english.Count(l.Clients, "client"), english.Count(l.Size, "byte")
+	if l.Rate == 0 {
+		return fmt.Sprintf("%s with %s of %s", clients,
+			english.Count(l.Outstanding, "outstanding value"), size)
 	}
-	return english.Count(l.Clients, "client") + " with " + under
+	times := "random times"
+	if l.Arrivals == bench.ArrivalsConstant {
+		times = "even intervals"
+	}
+	return fmt.Sprintf("An open loop of %.0f values/s (%s each, sent at %s, with at most %d "+
+		"unanswered)", l.Rate, size, times, l.Clients*l.Outstanding)
 }
 
 // raiseMaxValue raises the cluster file's max_value if the load needs it.

@@ -32,6 +32,11 @@ func (c *Cluster) Strike(ctx context.Context, kill bool,
 	return e, ended(ctx, err)
 }
 
+// KillLeader is Strike with a kill.
+func (c *Cluster) KillLeader(ctx context.Context, window time.Duration) (*bench.Failover, error) {
+	return c.Strike(ctx, true, window)
+}
+
 func (c *Cluster) killLeader(ctx context.Context, window int64) (*bench.Failover, error) {
 	return c.inject(ctx, true, window)
 }

@@ -32,7 +32,7 @@ func (p *Plan) Floor(ctx context.Context) (point *bench.Point, err error) {
 		q.Args = []string{"bench", "floor", q.Args[0], "--config", FileIn(c.Dir),
 			"--id", fmt.Sprint(q.Nodes[0]), "--nice", fmt.Sprint(p.Config.Nice)}
 		if q.IsClient {
-			q.Args = slices.Concat(q.Args, l.flags(), []string{"--json", result})
+			q.Args = slices.Concat(q.Args, l.Flags(), []string{"--json", result})
 		} else if p.Config.Storage == cluster.StorageWAL {
 			q.Args = append(q.Args, "--durable", "--state-dir", c.Dir)
 		}
@@ -74,6 +74,7 @@ type FloorEnd struct {
 	roles    []string         // the replicas and then this process, as a cluster's run names them
 	place    int              // index among all replicas; -1: not a replica
 	unlisted bool             // the file has clients without an address
+	file     *cluster.File
 }
 
 // OpenFloor opens the port of the Spec's nodes. The caller closes the result.
@@ -82,7 +83,7 @@ func OpenFloor(s node.Spec) (*FloorEnd, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &FloorEnd{local: local, place: -1}
+	e := &FloorEnd{local: local, place: -1, file: s.File}
 	var replicas, others []cluster.Endpoint
 	for _, end := range s.File.Endpoints() {
 		votes := slices.ContainsFunc(s.File.FirstAcceptors(),
@@ -138,34 +139,51 @@ func (e *FloorEnd) Serve(ctx context.Context, once bool) error {
 		}
 	})
 	r.Survey = e.survey
+	return e.storing(r, func() error { return e.run(ctx, r, nil) })
+}
+
+// storing calls run, while a replica stores its bytes where Dir says.
+func (e *FloorEnd) storing(r *bench.FloorReplica, run func() error) error {
 	if e.Dir == "" {
 		e.setup.Storage = string(cluster.StorageMemory)
-		return e.run(ctx, r, nil)
+		return run()
 	}
 	e.setup.Storage = cluster.StorageWAL.In(e.Dir)
 	end, err := r.Durable(e.Dir, func() { e.loop.Wake() })
 	if err != nil {
 		return err
 	}
-	return errors.Join(e.run(ctx, r, nil), end())
+	return errors.Join(run(), end())
 }
 
-// Measure runs the client, with a closed loop that has a duration. If ctx ends after the warm-up,
-// it returns the report so far, and the cause as its error.
+// Measure runs the client, with a load that has a duration. At the address of a follower it is
+// that follower too. If ctx ends after the warm-up, it returns the report so far, and the cause as
+// its error.
 func (e *FloorEnd) Measure(ctx context.Context, l *Load) (*bench.Report, error) {
-	if e.place >= 0 {
-		return nil, fmt.Errorf("%s is the address of an acceptor too: the floor needs a client "+
-			"with its own", e.local.Key)
+	if e.place == 0 {
+		return nil, fmt.Errorf("%s is the address of the first acceptor too: the floor needs a "+
+			"client with another", e.local.Key)
 	}
-	client := bench.NewFloorClient(l.config(), e.port, e.replicas, func() { e.loop.Stop() })
+	client, err := bench.NewFloorClient(l.config(uint64(e.local.Nodes[0].ID)),
+		e.file.Batch != cluster.BatchOff, e.port, e.replicas, func() { e.loop.Stop() })
+	if err != nil {
+		return nil, err
+	}
 	client.Clock, client.Survey = dataplane.Now, e.survey
-	if err := e.run(ctx, client, client.Stop); err != nil {
+	run := func() error { return e.run(ctx, client, client.Stop) }
+	if e.place > 0 {
+		err = e.storing(client.AddFollower(), run)
+	} else {
+		err = run()
+	}
+	if err != nil {
 		return nil, err
 	}
 	r, err := client.Report(e.names)
 	if err != nil || r.Values == 0 && ctx.Err() != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
+	r.Acceptors = len(e.file.FirstAcceptors())
 	for i := range r.Nodes {
 		r.Nodes[i].Name = cmp.Or(e.roles[i], r.Nodes[i].Name)
 	}
@@ -177,7 +195,7 @@ func (e *FloorEnd) Sweep(ctx context.Context, s *LoadSweep, first Load) error {
 	err := s.plan(first, paxos.MaxSessions)
 	for err == nil && !s.over {
 		var r *bench.Report
-		r, err = e.Measure(ctx, new(s.next))
+		r, err = e.Measure(ctx, new(s.next()))
 		if err == nil {
 			err = s.add(bench.FloorSystem, r)
 		}
@@ -189,7 +207,7 @@ func (e *FloorEnd) Sweep(ctx context.Context, s *LoadSweep, first Load) error {
 func (e *FloorEnd) survey() *loopsurvey.Survey {
 	s := &loopsurvey.Survey{Incarnation: uint64(os.Getpid()), Setup: e.setup}
 	s.ReadLoop(e.loop, e.port)
-	s.Activity.ReadTicks()
+	s.ReadCounters()
 	return s
 }
 

@@ -324,11 +324,12 @@ func (p *Plan) address(hosts []netlab.Host, loopback uint16) error {
 	return p.File.Validate()
 }
 
-// Place puts each process of the plan on a machine of its own and on a core, in the order of the
-// nodes. The caller starts them there.
-func (p *Plan) Place(hosts []netlab.Host, cores []int) error {
+// Place puts the nodes of a plan with a process for each on machines, which have a core each.
+// hostOf has the index of each node's machine. The nodes of one machine share a process, which the
+// caller starts there.
+func (p *Plan) Place(hosts []netlab.Host, cores, hostOf []int) error {
 	for i := range p.procs {
-		p.procs[i].core = cores[i]
+		p.procs[i].host, p.procs[i].core = hostOf[i], cores[hostOf[i]]
 	}
 	return p.address(hosts, 0)
 }

@@ -19,13 +19,13 @@ func sweepRates(t *testing.T, capacity float64) (best float64, verdict string) {
 	l.Rate, l.Outstanding = 1000, paxos.SessionSpan
 	err := s.plan(l, paxos.MaxSessions)
 	for err == nil && !s.over {
-		if s.next.Clients > s.maxClients {
-			t.Fatalf("%d clients, and sessions for %d", s.next.Clients, s.maxClients)
+		if s.next().Clients > s.maxClients {
+			t.Fatalf("%d clients, and sessions for %d", s.next().Clients, s.maxClients)
 		}
-		rate := min(s.next.Rate, capacity, 1500*float64(s.next.Clients))
-		r := &bench.Report{Equal: true, Clients: s.next.Clients, RatePerS: s.next.Rate,
+		rate := min(s.next().Rate, capacity, 1500*float64(s.next().Clients))
+		r := &bench.Report{Equal: true, Clients: s.next().Clients, RatePerS: s.next().Rate,
 			Arrivals: l.Arrivals, Values: uint64(rate), ValuesPerS: rate,
-			Behind: uint64(s.next.Rate - rate)}
+			Behind: uint64(s.next().Rate - rate)}
 		r.Waited = r.Behind
 		err = s.add("wirepaxos", r)
 	}
@@ -61,8 +61,8 @@ func TestSweepDoublesUpToItsLimits(t *testing.T) {
 		l.Size = c.size
 		err := s.plan(l, c.sessions)
 		for err == nil && !s.over { // the cluster is never saturated
-			err = s.add("wirepaxos", &bench.Report{Equal: true, Clients: s.next.Clients, Values: 1,
-				ValuesPerS: float64(s.next.Clients)})
+			err = s.add("wirepaxos", &bench.Report{Equal: true, Clients: s.next().Clients,
+				Values: 1, ValuesPerS: float64(s.next().Clients)})
 		}
 		points := s.Result.Scenarios[0].Points
 		if err != nil || 1<<(len(points)-1) != c.last || s.maxClients != c.last ||

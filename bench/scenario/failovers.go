@@ -21,7 +21,7 @@ const (
 	outageWindow = time.Second
 	minQuiet     = 200 * time.Millisecond
 	maxQuiet     = 400 * time.Millisecond // random, so that kills do not synchronize with timers
-	maxKills     = 10_000
+	MaxKills     = 10_000
 )
 
 // NewFailoverConfig returns the default cluster of the failover benchmark. Its leader timeout is
@@ -40,8 +40,8 @@ var apart = []string{rig.LayoutReplicas, rig.LayoutProposersApart, rig.LayoutPro
 // PlanFailovers plans a cluster for the given number of leader kills, or rejects the configuration.
 func PlanFailovers(c rig.Config, kills int) (*rig.Plan, error) {
 	switch {
-	case kills < 1 || kills > maxKills:
-		return nil, fmt.Errorf("kills %d: want 1 to %d", kills, maxKills)
+	case kills < 1 || kills > MaxKills:
+		return nil, fmt.Errorf("kills %d: want 1 to %d", kills, MaxKills)
 	case c.Proposers < 2:
 		return nil, fmt.Errorf("proposers %d: nobody is left to take over: use --proposers 3",
 			c.Proposers)
@@ -65,18 +65,34 @@ func PlanFailovers(c rig.Config, kills int) (*rig.Plan, error) {
 func Failovers(ctx context.Context, p *rig.Plan, kills int,
 	tell func(n int, e *bench.Failover)) (*bench.Report, error) {
 	return p.Measure(ctx, func(run context.Context, c *rig.Cluster) error {
-		for n := range kills {
-			if wait.Sleep(ctx, minQuiet+rand.N(maxQuiet-minQuiet)) != nil {
-				return nil // Measure ends the load
-			}
-			e, err := c.Strike(run, true, outageWindow)
-			if e == nil || err != nil {
-				return err
-			}
-			tell(n+1, e)
-		}
-		return c.EndLoad()
+		return KillLeaders(ctx, run, c, kills, tell)
 	})
+}
+
+// Loaded is a cluster under load, on this machine or on others.
+type Loaded interface {
+	// KillLeader kills the leader's process, measures the outage that begins within the window,
+	// and returns once the process is a full member again. It returns nil if the load ends first.
+	KillLeader(ctx context.Context, window time.Duration) (*bench.Failover, error)
+	// EndLoad stops submitting.
+	EndLoad() error
+}
+
+// KillLeaders kills the leader repeatedly, and then ends the load. If ctx ends, it returns after
+// the present kill and leaves the load to the caller. The end of run aborts that kill too.
+func KillLeaders(ctx, run context.Context, c Loaded, kills int,
+	tell func(n int, e *bench.Failover)) error {
+	for n := range kills {
+		if wait.Sleep(ctx, minQuiet+rand.N(maxQuiet-minQuiet)) != nil {
+			return nil
+		}
+		e, err := c.KillLeader(run, outageWindow)
+		if e == nil || err != nil {
+			return err
+		}
+		tell(n+1, e)
+	}
+	return c.EndLoad()
 }
 
 // The number of kills when failover is part of a suite, and the estimated seconds per kill.

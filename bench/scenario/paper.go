@@ -115,7 +115,7 @@ func (o *PaperOptions) scenario(c *comparison, list []listedPeer) (*Scenario, er
 	c.note("Each client has one value outstanding, and all clients share a process. wirepaxos "+
 		"has batch %s; --batch off is as in the paper. Other systems are not pinned.", o.Batch)
 	c.note(`The floor is a fan-out with no protocol, on the links and cores of the replicas. ` +
-		`The column "floor µs" is a bare echo over the hops of that row's layout.`)
+		`The column "echo µs" is a bare echo over the hops of that row's layout.`)
 	c.noteNetwork()
 	return c.withPoints(&Scenario{Name: "paper", x: "outstanding", Title: fmt.Sprintf(
 		"latency against throughput as clients are added, in memory%s", c.cores.title)},

@@ -27,7 +27,7 @@ func newBench() *cobra.Command {
 		Long: `These commands measure latency and throughput, and draw the results. "hosts" and
 "floor" are for real NICs. The other measurements build a cluster on this
 machine and remove it again. They need root for AF_XDP.`,
-		Example: `  wirepaxos bench hosts a,b,c,d --interface eth1
+		Example: `  wirepaxos bench hosts a,b --interface eth1
   wirepaxos bench paper
   wirepaxos bench latency --out results && wirepaxos bench report results`,
 	}

@@ -28,6 +28,9 @@ network that you trust.` + usage.More +
 	`The floor does not read the payload. With --durable each machine syncs as many
 bytes as it has received before it acknowledges them.
 
+With --batch off on the client, each value and each acknowledgement has a frame
+of its own. A client at the address of a follower is that follower too.
+
 The floor has no congestion control. A run that loses over 1 % of its bytes
 fails.
 
@@ -90,6 +93,7 @@ func newFloorReplica() *cobra.Command {
 func newFloorClient() *cobra.Command {
 	var o nodeFlags
 	var l loadFlags
+	var durable bool
 	load := rig.NewLoad()
 	c := &cobra.Command{
 		Use:     "client --id N [flags]",
@@ -98,9 +102,8 @@ func newFloorClient() *cobra.Command {
 		Example: floorClientExample,
 		Args:    cobra.NoArgs,
 		RunE: cli.Interruptible(func(ctx context.Context) error {
-			if load.Rate != 0 || load.Values != 0 || l.sweep == "rate" {
-				return errors.New("--rate, --values: the floor is a closed loop that ends by " +
-					"time: use --outstanding and --duration")
+			if load.Values != 0 {
+				return errors.New("--values: the floor ends by time: use --duration")
 			}
 			if l.hlog != "" {
 				return errors.New("--hlog: the floor keeps no latencies over time: use --hgrm")
@@ -114,6 +117,9 @@ func newFloorClient() *cobra.Command {
 				return err
 			}
 			defer e.Close()
+			if durable {
+				e.Dir = o.state
+			}
 			if sweep != nil {
 				return l.finishSweep(sweep, e.Sweep(ctx, sweep, load))
 			}
@@ -126,8 +132,12 @@ func newFloorClient() *cobra.Command {
 	}
 	o.add(c)
 	l.add(c.Flags(), &load)
-	l.addSweep(c, "clients")
+	l.addSweep(c)
+	c.Flags().BoolVar(&durable, "durable", false,
+		"at the address of a follower: as in \"bench floor replica\"")
 	hideFromFloor(c)
+	c.Flags().Lookup("batch").Hidden = false
+	c.Flags().Lookup("state-dir").Hidden = false
 	groupClientFlags(c)
 	return c
 }
@@ -136,7 +146,7 @@ func newFloorClient() *cobra.Command {
 func hideFromFloor(c *cobra.Command) {
 	for name := range strings.FieldsSeq(`no-bootstrap state-dir key control http batch multicast
 		heartbeat leader-timeout stages lock-memory dma-latency fifo gc strict quiet log
-		rate arrivals values progress experiment bootstrap insecure hlog`) {
+		values progress experiment bootstrap insecure hlog`) {
 		_ = c.Flags().MarkHidden(name) // a replica lacks the load flags
 	}
 }

@@ -28,9 +28,11 @@ func TestBenchFloorOverUDP(t *testing.T) {
 		t.Errorf("without replicas: status %d, %s", status, stderr)
 	}
 	replicas := []*program{begin(t, line("replica --id 1")...), begin(t, line("replica --id 2")...)}
-	for range 2 {
-		status, stdout, stderr := runProgram(t, line(client)...)
-		if status != 0 || !strings.Contains(stdout, "the floor over udp, 2 replicas") {
+	for flags, want := range map[string]string{"": "2 replicas, 1 outstanding",
+		" --batch off": "2 replicas, batch off", " --rate 2000": "late submit"} {
+		status, stdout, stderr := runProgram(t, line(client+flags)...)
+		if status != 0 || !strings.Contains(stdout, "the floor over udp, 2 replicas") ||
+			!strings.Contains(stdout, want) {
 			t.Errorf("status %d\n%s\n%s", status, stdout, stderr)
 		}
 	}
@@ -43,7 +45,7 @@ func TestBenchFloorOverUDP(t *testing.T) {
 			t.Errorf("a replica ends with %s", p.Stderr.String())
 		}
 	}
-	refused(t, line("client --id 1 --rate 5"), "closed loop")
+	refused(t, line("client --id 1 --values 5"), "ends by time")
 	refused(t, line("client"), "--id is missing")
 	refused(t, strings.Fields("bench floor replica --peers 127.0.0.1"), "two addresses")
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -61,12 +62,7 @@ func writeReport(args []string, out string) error {
 		if err := os.WriteFile(filepath.Join(out, f.Name), f.Data, 0o644); err != nil {
 			return fmt.Errorf("bench report: %w", err)
 		}
-		if f.Name == "plots/sweep-curve.svg" {
-			fmt.Println(filepath.Join(out, f.Name) + ": latency against throughput")
-		}
 	}
-	fmt.Printf("%s: the report of %s, with %d plots beside it\n",
-		filepath.Join(out, "index.html"), english.Count(len(suites), "suite"), len(files)-1)
 	for _, s := range suites {
 		for _, line := range s.LeftOut {
 			fmt.Println("left out: " + line)
@@ -78,5 +74,12 @@ func writeReport(args []string, out string) error {
 			}
 		}
 	}
+	for _, f := range files {
+		if strings.HasPrefix(f.Name, "plots/sweep-curve") {
+			fmt.Println(filepath.Join(out, f.Name) + ": latency against throughput")
+		}
+	}
+	fmt.Printf("%s: the report of %s, with %s beside it\n", filepath.Join(out, "index.html"),
+		english.Count(len(suites), "suite"), english.Count(len(files)-1, "plot"))
 	return nil
 }

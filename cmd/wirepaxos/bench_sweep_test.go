@@ -53,6 +53,26 @@ func TestInterruptedSweepIsDrawn(t *testing.T) {
 	}
 }
 
+func TestSweepWritesTheFilesOfEachStep(t *testing.T) {
+	tier.System(t)
+	t.Parallel()
+	file := aloneFile(t)
+	dir := filepath.Dir(file)
+	_, stdout, stderr := runProgram(t, strings.Fields(fmt.Sprintf("client --id 1 --experiment "+
+		"--sweep rate --steps 500,1000 --sizes 16,64 --p99 1h --arrivals constant --duration 20ms "+
+		"--warmup 0s --ready 1h -f %s --hgrm %s/a.hgrm --hlog %[2]s/a.hlog --csv %[2]s/a.csv", file,
+		dir))...)
+	for _, extension := range []string{"hgrm", "hlog", "csv"} {
+		found, _ := filepath.Glob(dir + "/a-*-bytes-*-per-s." + extension) // the pattern is sound
+		if len(found) != 4 {
+			t.Errorf("the files are %q, want four\n%s%s", found, stdout, stderr)
+		}
+	}
+	if !strings.Contains(stdout, "(64 bytes): highest rate with p99 ≤ 1h0m0s: ") {
+		t.Errorf("the result has no rate within the limit:\n%s", stdout)
+	}
+}
+
 func TestSweepAndExperimentRefuse(t *testing.T) {
 	tier.System(t)
 	t.Parallel()
@@ -62,6 +82,7 @@ func TestSweepAndExperimentRefuse(t *testing.T) {
 		"--storage wal":            "keeps nothing",
 		"--sweep clients --rate 5": "closed loop", "--sweep rate --values 5": "single run",
 		"--sweep clients --steps 4,2": "rising", "--sweep clients --steps 99999": "16384",
+		"--p99 1ms": "for a sweep", "--sweep clients --p99 1ms": "open loop",
 		"--state-dir " + t.TempDir(): "of its own",
 	} {
 		refused(t, strings.Fields(line+flags), want)

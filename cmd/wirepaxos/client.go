@@ -40,6 +40,7 @@ and the exit status is 1. Ctrl-C ends a run at once; then a value that has
 waited for a second shows an outage. SIGHUP has the same effect, except under
 nohup.
 
+In a sweep, --hgrm a.hgrm writes a file for each step: a-16-clients.hgrm.
 bench-reference.md explains --rate, --sweep and the figures of each node.
 
 With --session-file the sessions outlive the run. The next run with the same
@@ -107,7 +108,7 @@ func newClient() *cobra.Command {
 	f.Lookup("insecure").Hidden = true
 	f.Lookup("control").Usage = `Unix socket for the commands "status" and "top" (default: none)`
 	l.add(f, &c.Load)
-	l.addSweep(command, "clients or rate")
+	l.addSweep(command)
 	f.Uint16VarP(&c.Proposer, "proposer", "p", 0, "node id of the proposer to try first")
 	f.BoolVar(&l.verbose, "verbose", false, "print the full report")
 	f.BoolVar(&check, "check", false, "local learners record every delivery for the final check")
@@ -118,6 +119,8 @@ func newClient() *cobra.Command {
 	f.BoolVar(&c.Linger, "linger", false,
 		"keep running after the measurement, until a signal")
 	_ = f.MarkHidden("linger") // it exists
+	f.Uint16Var(&c.Leader, "await-leader", 0, "begin once this node leads, for bench hosts")
+	_ = f.MarkHidden("await-leader")
 	command.MarkFlagsMutuallyExclusive("via", "id")
 	command.MarkFlagsMutuallyExclusive("via", "hlog")
 	groupClientFlags(command)
@@ -139,7 +142,14 @@ func runClient(o *nodeFlags, l *loadFlags, c *rig.ClientConfig, check bool) erro
 		signal.Ignore(syscall.SIGPIPE)
 	}
 	defer l.line.end()
-	h, stop, err := o.start(cluster.Client, o.measured(check, c))
+	open := o.measured(check, c)
+	h, stop, err := o.start(cluster.Client, func(f []*cluster.File, ids []uint16) (running, error) {
+		if o.source.List != "" && !c.Linger {
+			fmt.Printf("This client (--id %s) is node %d of the cluster, and \"client %[2]d\" in the "+
+				"results.\n", o.ids, ids[0])
+		}
+		return open(f, ids)
+	})
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -21,7 +22,9 @@ type loadFlags struct {
 	json, hgrm, csv string
 	hlog            string
 	sweep           string
-	steps           []int
+	steps, sizes    []int
+	rounds          int
+	p99             time.Duration
 	progress        bool
 	verbose         bool
 	flags           *pflag.FlagSet
@@ -124,13 +127,23 @@ func (o *loadFlags) finish(r *bench.Report, err error) error {
 }
 
 // write writes the files that were asked for.
-func (o *loadFlags) write(r *bench.Report, writeJSON func(path string) error) (err error) {
+func (o *loadFlags) write(r *bench.Report, writeJSON func(path string) error) error {
+	err := o.writeHistograms(r, func(path string) string { return path })
+	if o.json == "" {
+		return err
+	}
+	return errors.Join(err, writeJSON(o.json))
+}
+
+// writeHistograms writes the histograms that were asked for. rename turns the path of a flag into
+// that of the file.
+func (o *loadFlags) writeHistograms(r *bench.Report, rename func(string) string) (err error) {
 	for _, f := range []struct {
 		path  string
 		write func(string) error
-	}{{o.hgrm, r.WriteHgrm}, {o.hlog, r.WriteHlog}, {o.csv, r.WriteCSV}, {o.json, writeJSON}} {
+	}{{o.hgrm, r.WriteHgrm}, {o.hlog, r.WriteHlog}, {o.csv, r.WriteCSV}} {
 		if f.path != "" {
-			err = errors.Join(err, f.write(f.path))
+			err = errors.Join(err, f.write(rename(f.path)))
 		}
 	}
 	return err

@@ -60,7 +60,7 @@ func newRoot() *cobra.Command {
 		Long: `wirepaxos runs Multi-Paxos over UDP or, for the lowest latency, over AF_XDP: a
 process then binds a queue of a NIC, and polls it from a pinned thread.`,
 		Example: `  wirepaxos demo                          # measure a cluster on this machine
-  wirepaxos bench hosts a,b,c,d -i eth1   # measure four machines, over ssh
+  wirepaxos bench hosts a,b -i eth1       # measure two machines, over ssh
   wirepaxos replica --peers MAC1,MAC2,MAC3 -i eth1 --core 2 --experiment
   wirepaxos client --peers MAC1,MAC2,MAC3 -i eth1 --core 2 --experiment --id 1
   wirepaxos admin status                  # the health of the cluster`,

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 
 	"wirepaxos/dataplane"
+	"wirepaxos/dataplane/mem"
 	"wirepaxos/dataplane/netdev"
 	"wirepaxos/dataplane/quirk"
 	"wirepaxos/internal/ethtool"
@@ -82,6 +83,13 @@ type Activity struct {
 	Frames uint64 `json:"frames"`      // received
 	Slow   uint64 `json:"slow_frames"` // of those, on the slow path
 	Drops  uint64 `json:"drops"`       // as in Usage
+
+	// Of Frames, these came from other processes of the machine, and not from the NIC.
+	Shared   uint64 `json:"shared_memory_frames,omitempty"`
+	Loopback uint64 `json:"loopback_frames,omitempty"`
+	// Forwarded counts the frames that it passed on to another process behind the same NIC.
+	Forwarded uint64 `json:"forwarded_frames,omitempty"`
+
 	// Retransmissions counts the Accepts and values sent again, the ranges that learners asked for
 	// again, and the frames that links found lost.
 	Retransmissions uint64 `json:"retransmissions"`
@@ -90,6 +98,10 @@ type Activity struct {
 	// The CPU time of the whole machine, and the part of it that a hypervisor gave to others.
 	Ticks      uint64 `json:"ticks,omitempty"`
 	StealTicks uint64 `json:"steal_ticks,omitempty"`
+
+	// NIC has the counters of netdev.ReadFaults, which are of the whole interface. It is nil if
+	// they are unknown.
+	NIC map[string]uint64 `json:"nic,omitzero"`
 }
 
 // ReadLoop reads a loop and its ports, of which the first is the network's. Call it on the loop.
@@ -111,6 +123,9 @@ func (s *Survey) ReadLoop(loop *dataplane.Loop, ports ...dataplane.Port) {
 		c := port.Counters()
 		s.Activity.Frames += c.RxFrames
 		s.Activity.Slow += c.RxSlow
+		if _, isRing := port.(*mem.Port); isRing {
+			s.Activity.Shared += c.RxFrames
+		}
 		s.Activity.Drops += c.RxDropped + c.RxMalformed + c.TxErrors
 	}
 	if len(ports) > 0 {
@@ -124,8 +139,13 @@ func minStalledNs(l dataplane.Lengths) int64 {
 	return int64(l[0]*1e5 + l[1]*1e6 + l[2]*1e7 + l[3]*1e8)
 }
 
-// ReadTicks reads the machine's CPU times. Call it after ReadLoop.
-func (a *Activity) ReadTicks() { a.Ticks, a.StealTicks = sys.CPUTicks() }
+// ReadCounters reads the machine's CPU times and the counters of the NIC. Call it after ReadLoop.
+// It may block.
+func (s *Survey) ReadCounters() {
+	a := &s.Activity
+	a.Ticks, a.StealTicks = sys.CPUTicks()
+	a.NIC, _ = netdev.ReadFaults(s.Setup.Interface) // a ring in memory has none
+}
 
 // ReadMachine asks the kernel about itself, and about Interface and Queue. It may block.
 func (s *Setup) ReadMachine() {
@@ -146,13 +166,31 @@ func (s *Setup) ReadMachine() {
 
 // Since returns the activity since an earlier survey of the same incarnation.
 func (a Activity) Since(b Activity) Activity {
-	// A counter falls when a member leaves, together with its link.
-	rise := func(now, before uint64) uint64 { return now - min(now, before) }
 	return Activity{Ns: a.Ns - b.Ns, BusyNs: a.BusyNs - b.BusyNs, OthersNs: a.OthersNs - b.OthersNs,
 		HostNs: a.HostNs - b.HostNs, RuntimeNs: a.RuntimeNs - b.RuntimeNs,
 		LongestPauseNs: a.LongestPauseNs, Frames: rise(a.Frames, b.Frames),
 		Slow: rise(a.Slow, b.Slow), Drops: rise(a.Drops, b.Drops),
 		Retransmissions: rise(a.Retransmissions, b.Retransmissions),
 		IgnoredVotes:    rise(a.IgnoredVotes, b.IgnoredVotes),
-		Ticks:           rise(a.Ticks, b.Ticks), StealTicks: rise(a.StealTicks, b.StealTicks)}
+		Ticks:           rise(a.Ticks, b.Ticks), StealTicks: rise(a.StealTicks, b.StealTicks),
+		Shared: rise(a.Shared, b.Shared), Loopback: rise(a.Loopback, b.Loopback),
+		Forwarded: rise(a.Forwarded, b.Forwarded), NIC: rises(a.NIC, b.NIC)}
+}
+
+// rise returns 0 for a counter that has fallen, as when a member leaves together with its link, or
+// when a driver resets its NIC.
+func rise(now, before uint64) uint64 { return now - min(now, before) }
+
+// rises returns the counters that have risen, or nil if one of the readings is unknown.
+func rises(now, before map[string]uint64) map[string]uint64 {
+	if now == nil || before == nil {
+		return nil
+	}
+	risen := map[string]uint64{}
+	for name, n := range now {
+		if n > before[name] {
+			risen[name] = n - before[name]
+		}
+	}
+	return risen
 }

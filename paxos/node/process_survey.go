@@ -10,6 +10,7 @@ import (
 	"wirepaxos/internal/wait"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/loopsurvey"
 )
@@ -103,9 +104,10 @@ func (p *Process) readSurvey(asker paxos.NodeID) *loopsurvey.Survey {
 	s := &loopsurvey.Survey{Incarnation: uint64(p.node.incarnation),
 		Setup: loopsurvey.Setup{Core: p.loop.Core(), Idle: p.idle.String()}}
 	p.checkPrograms()
+	var links control.Status
 	if p.loop.Inspect(func() {
 		s.ReadLoop(p.loop, p.ports...)
-		p.node.readActivity(&s.Activity, asker)
+		p.node.readActivity(&s.Activity, &links, asker)
 		p.node.readProtocol(s)
 	}) != nil {
 		return nil
@@ -117,7 +119,8 @@ func (p *Process) readSurvey(asker paxos.NodeID) *loopsurvey.Survey {
 		to.Storage = f.Storage.In(p.spec.StateDir)
 	}
 	to.ReadMachine()
-	s.Activity.ReadTicks()
+	s.ReadCounters()
+	s.Activity.Loopback = loopbackFrames(p.file(), p.endpoint, &links)
 	return s
 }
 

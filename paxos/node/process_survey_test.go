@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"wirepaxos/paxos"
+	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/loopsurvey"
 	"wirepaxos/paxos/seal"
@@ -56,7 +57,7 @@ func TestEachClientLearnsOfAPauseOnce(t *testing.T) {
 		latest, want int64
 	}{{client6, 900, 900}, {client8, 5, 900}, {client6, 3, 5}} {
 		a := loopsurvey.Activity{LongestPauseNs: c.latest}
-		n.readActivity(&a, c.asker)
+		n.readActivity(&a, &control.Status{}, c.asker)
 		if a.LongestPauseNs != c.want {
 			t.Errorf("%+v: it is told %d ns", c, a.LongestPauseNs)
 		}

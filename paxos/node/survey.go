@@ -15,15 +15,16 @@ func (n *Node) askSurveys(nodes paxos.NodeSet, token uint64, query string) {
 }
 
 // readActivity adds the counters of roles and links, and the longest pause that is new to asker.
-func (n *Node) readActivity(a *loopsurvey.Activity, asker paxos.NodeID) {
+// It leaves the state of the links in links.
+func (n *Node) readActivity(a *loopsurvey.Activity, links *control.Status, asker paxos.NodeID) {
 	pauses := &n.admin.pauses
 	for id := range pauses {
 		pauses[id] = max(pauses[id], a.LongestPauseNs)
 	}
 	a.LongestPauseNs, pauses[asker] = pauses[asker], 0
 	a.Drops += n.Counters.Lost()
-	var links control.Status
-	n.net.ReadStatus(&links, nil, a.Ns)
+	a.Forwarded = n.Counters.Forwarded
+	n.net.ReadStatus(links, nil, a.Ns)
 	for _, peer := range links.Peers {
 		a.Retransmissions += peer.Lost
 	}

@@ -36,30 +36,33 @@ func exitStatus(err error) int {
 	return 0
 }
 
-// The README's line measures four hosts, none of which may run a program in its /tmp.
+// The README's line measures two hosts, neither of which may run a program in its /tmp.
 func TestHostsWithOneCommand(t *testing.T) {
 	line := manualLines(t, "../../README.md", "## Measure your NIC", readmeNICLines)[0]
 	if own := manualLines(t, latencyPage, "## With one command", 1)[0]; own != line {
 		t.Errorf("the README has %q, and the page %q", line, own)
 	}
-	h := newSSHHosts(t, "ssh", 4, "mount -n -o remount,bind,noexec /tmp")
+	h := newSSHHosts(t, "ssh", 2, "mount -n -o remount,bind,noexec /tmp")
 	out := h.sh(h.desk, shortRounds+line)
 	h.isClean()
 	h.printed(out, `(?s)gro_flush_timeout: 50000 -> 0.*Round 1 of 2: AF_XDP with interrupts`+
 		`.*Round 1 of 2: UDP.*Round 1 of 2: floor.*Round 2 of 2: AF_XDP with interrupts`,
-		"a, b, c, d share one machine", `has the lowest latency, \d+ % below`, "give the node --transport")
+		"a, b share one machine", "b: replica 2 . replica 3 . client 4", `has the lowest latency, \d+ % below`, "give the node --transport")
 	sc := h.sweep("measured")
-	setups := 5
-	if strings.Contains(out, "Busy polling is left out: ") { // the kernel decides that for a veth
-		setups = 3
-		h.printed(out, "Busy polling is left out: .*: the node ")
+	setups := 6
+	for name, count := range map[string]int{"AF_XDP": 2, "UDP": 1} { // the floor polls with AF_XDP
+		leftOut := name + " with busy polling is left out: "
+		if strings.Contains(out, leftOut) { // the kernel decides that for a veth
+			setups -= count
+			h.printed(out, leftOut+".*: the node ")
+		}
 	}
 	if len(sc.Points) != 2*setups {
 		t.Errorf("%d points, want two steps of %d set-ups", len(sc.Points), setups)
 	}
 	for _, p := range sc.Points {
 		overUDP := p.Config.Transport == "udp"
-		if len(p.Runs) != 2 || len(p.Nodes) != 4 || overUDP != (p.Series == "UDP") {
+		if len(p.Runs) != 2 || len(p.Nodes) != 2 || overUDP != strings.HasPrefix(p.Series, "UDP") {
 			t.Errorf("%s has %d runs on %d nodes: %+v", p.Name, len(p.Runs), len(p.Nodes), p.Config)
 		}
 		polls := strings.HasSuffix(p.Series, "with busy polling")
@@ -73,8 +76,13 @@ func TestHostsWithOneCommand(t *testing.T) {
 	h.printed(h.sh(h.desk, "cat measured/report/plots/sweep-curve.svg"),
 		">AF_XDP with interrupts: from", ">UDP: from", ">floor: from",
 		"bit/s, MTU 1500, AF_XDP in copy mode")
-	h.printed(h.sh(h.desk, "cat measured/report/index.html"), "170,000", "<td>replica 3",
+	h.printed(h.sh(h.desk, "cat measured/report/index.html"), "170,000", "<td>replica 2 &#43; replica 3",
 		"<li>all hosts: wp0 mode: ", "<li>all hosts: wp0: the driver has no setting coalesce")
+	h.printed(h.sh(h.desk, "cd measured/runs/UDP-round-2; cat a.log cluster.toml b-nic.txt"),
+		"proposer 1: leads by ballot", `transport += "udp"`, "wp0 txqueuelen")
+	if a := sc.Hosts[0]; a.Driver != "veth" || a.CommandLine == "" || a.Tuning == nil {
+		t.Errorf("the result says of the first host: %+v", a)
+	}
 	help := h.sh(h.desk, "wirepaxos help bench hosts")
 	advice, _, _ := strings.Cut(out, "install wirepaxos on the hosts")
 	for _, flag := range regexp.MustCompile(`--[a-z-]+`).FindAllString(advice, -1) {

@@ -48,6 +48,9 @@ func (m roleMachines) measured(file, transport string) {
 // briefly precedes a client's line. The machines already shorten its duration.
 const briefly = "export WIREPAXOS_WARMUP=50ms WIREPAXOS_READY=1h\n"
 
+// overUDP follows the line of a node in step 5.
+const overUDP = " --transport udp --busy-poll off"
+
 // twoSteps precedes the line of a sweep.
 const twoSteps = briefly + "export WIREPAXOS_STEPS=1,4\n"
 
@@ -104,7 +107,7 @@ func TestLongLatencyPage(t *testing.T) {
 		m.plots(6, "runs-histogram", "one")
 	})
 	m.during(others[:3], "", func() { m.shows(6, twoSteps+others[3], `(.* veth +copy .*\n){4}`) })
-	m.during(start[:5], " --transport udp", func() {
+	m.during(start[:5], overUDP, func() {
 		const deferred = "Interrupts were deferred"
 		m.each("wirepaxos nic tune eth1 --defer-hard-irqs 2 --gro-flush-timeout 200us")
 		m.shows(6, twoSteps+others[5], deferred)
@@ -113,6 +116,12 @@ func TestLongLatencyPage(t *testing.T) {
 		if out := m.sh(6, "wirepaxos bench report udp.json"); strings.Contains(out, deferred) {
 			t.Errorf("UDP is measured with deferred interrupts:\n%s", out)
 		}
+	})
+	m.each(manualLines(t, latencyPage, "## UDP with busy polling", 1)...)
+	m.during(start[:5], " --transport udp", func() {
+		polled := strings.NewReplacer(" --busy-poll off", "", "udp.json", "polled.json")
+		m.shows(6, twoSteps+polled.Replace(others[5]),
+			`(.* veth +udp +(prefer|without effect) +0 +block\n){6}`)
 	})
 	m.sh(6, manualLines(t, latencyPage, "## 6. Plot", 1)[0])
 	m.plots(6, "sweep-curve", "afxdp", "udp", "floor")
@@ -187,7 +196,7 @@ func TestLongLatencyPageOnFewerMachines(t *testing.T) {
 		must(t, m.end(fmt.Sprint("wirepaxos@", id), 0)) // no signal: it ends by itself
 	}
 	m.each(others[4])
-	m.during(lines[1:], " --transport udp", func() { m.shows(6, twoSteps+others[5], replicas) })
+	m.during(lines[1:], overUDP, func() { m.shows(6, twoSteps+others[5], replicas) })
 	m.sh(6, manualLines(t, latencyPage, "## 6. Plot", 1)[0])
 	m.plots(6, "sweep-curve", "afxdp", "udp", "floor")
 }

@@ -109,6 +109,10 @@ func igbSteps() []script.Step {
 			"TestUntunedOverUDP4", readme),
 		nicStep(igb, "igb-stopped", "a machine answers pings while its replica is stopped, and "+
 			"the RX ring never fills", "TestStoppedReplica", readme),
+		nicStep("igb-1,igb-2", "igb-counters", "a result names the packets that an overflowing "+
+			"ring has lost", "TestOverflowingRingIsReported|TestCountersOfTheDriverRise", readme),
+		nicStep("igb-1,igb-2", "igb-udp", "a UDP socket busy-polls igb", "TestUDPBusyPolls",
+			readme),
 		unchangedStep("igb-1", "igb"),
 		unchangedStep("e1000e-1", "e1000e"),
 		vmxnet3Step,

@@ -35,12 +35,15 @@ func (h *host) line(command string, replicas ...*host) string {
 }
 
 // tune runs the README's line that tunes the NIC, and undoes it at the end of the test.
-func (h *host) tune() string {
+func (h *host) tune() string { return h.tuneWith(h.line("nic tune")) }
+
+// tuneWith is tune with any line.
+func (h *host) tuneWith(line string) string {
 	h.t.Cleanup(func() {
 		o := niccommands.Options{Dirs: niccommands.DefaultDirs(), Logf: h.t.Logf}
 		h.inside(func() { must(h.t, niccommands.Restore(o, h.nic)) })
 	})
-	said := h.run(h.line("nic tune"))
+	said := h.run(line)
 	h.awaitCarrier()
 	return said
 }
