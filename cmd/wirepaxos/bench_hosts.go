@@ -53,9 +53,8 @@ loop on each host, and sweeps these set-ups in turn, in several rounds:
 
 By default a sweep is a closed loop, which doubles the clients until the cluster
 is saturated. --sweep rate is an open loop. It doubles the offered rate, and then
-bisects for the highest one whose 99th percentile stays within --p99. The run
-takes some minutes. It ends with a table, the figures of Kernel Paxos, and the
-flags of the set-up with the lowest latency.
+bisects for the highest one whose 99th percentile stays within --p99. After some
+minutes the run ends with a table, and the flags of the fastest set-up.
 
 --kills runs one open loop for each set-up instead. It kills the leader with -9,
 starts it again and lets it lead again, that many times. The report plots the

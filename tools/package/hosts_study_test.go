@@ -27,7 +27,7 @@ func TestHostsInAnOpenLoop(t *testing.T) {
 	}
 	const run = "open/runs/UDP-1024-bytes-round-1/"
 	h.printed(h.sh(h.desk, "cat "+run+"cluster.toml "+run+"latency-2000-per-s.hlog"),
-		"(?m)^window += 512", "(?m)^mtu += 1400", "HISTF")
+		"(?m)^window += 512", "(?m)^mtu += 1372", "HISTF") // without the headers of IP and UDP
 	h.printed(h.sh(h.desk, "cat open/*UDP*1024*2000*.hgrm"), "Percentile")
 	h.printed(h.sh(h.desk, "cat open/report/index.html"), "These nodes shared one loop",
 		"<th>frames came by")
