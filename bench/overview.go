@@ -73,9 +73,9 @@ func (s *Scenario) Overview() (rows [][]string) {
 	add("median latency, µs", func(u *Setup) string { return u.latency().String() })
 	add("99th percentile, µs", func(u *Setup) string { return u.First.Over(p99Us).String() })
 	add("load for these latencies", func(u *Setup) string { return u.First.Config.LoadText() })
+	add("runs with that load", func(u *Setup) string { return fmt.Sprint(len(u.First.Runs)) })
 	add("highest rate, values/s", func(u *Setup) string { return s.rateText(u) })
 	add("load for that rate", func(u *Setup) string { return u.Peak.Config.LoadText() })
-	add("runs of each load", func(u *Setup) string { return fmt.Sprint(len(u.First.Runs)) })
 	add("length of a run", func(u *Setup) string {
 		seconds := u.First.Over(func(r *Run) float64 { return r.DurationS }).Median
 		return time.Duration(seconds * 1e9).Round(10 * time.Millisecond).String()
