@@ -264,7 +264,7 @@ func TestDemoOpenLoop(t *testing.T) {
 		t.Fatalf("status %d\n%s\n%s", status, stdout, stderr)
 	}
 	for _, want := range []string{"2 clients with 20000 values/s",
-		"open loop: 20,000 values/s due, constant", "2 clients x 1024 in flight at most",
+		"open loop: 20,000 values/s offered, constant", "2 clients x 1024 in flight at most",
 		"late submit"} {
 		if !strings.Contains(stdout, want) {
 			t.Errorf("%q is missing in:\n%s", want, stdout)
