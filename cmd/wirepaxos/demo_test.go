@@ -263,7 +263,7 @@ func TestDemoOpenLoop(t *testing.T) {
 	if status != 0 {
 		t.Fatalf("status %d\n%s\n%s", status, stdout, stderr)
 	}
-	for _, want := range []string{"2 clients with 20000 values/s",
+	for _, want := range []string{"An open loop of 20000 values/s",
 		"open loop: 20,000 values/s offered, constant", "2 clients x 1024 in flight at most",
 		"late submit"} {
 		if !strings.Contains(stdout, want) {
