@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"wirepaxos/cmd/paxoskv/internal/store"
+	"wirepaxos/internal/sys"
 )
 
 // Together these clients exceed the account many times. They wait, and none is closed.
@@ -102,5 +103,23 @@ func TestDefaultMaxMemoryIsThatOfTheSmallestReplica(t *testing.T) {
 	all.await(func() bool { return len(first.postedSizes()) == 3 })
 	if got := first.postedSizes()[3]; got != uint64(want) {
 		t.Errorf("the member that is down counts with %d, want %d", got, want)
+	}
+}
+
+func TestConnectionsFitTheMemory(t *testing.T) {
+	s := New(Config{})
+	s.buffers.processMemory.Store(256 << 20)
+	files := sys.Files{Clients: 1 << 20}
+	for at, want := range map[*endpoint]int{&s.endpoint: 1872, &s.sentinelPort: 936} {
+		for s.admit(at, files) == "" {
+		}
+		if why := s.whyFull(at, files); at.admitted != want || !strings.Contains(why, "of memory") {
+			t.Errorf("it has admitted %d, want %d: %s", at.admitted, want, why)
+		}
+		s.door.sockets = 0
+	}
+	s.setLimits([][2]string{{"maxclients", "10000"}})
+	if got := s.maxClientsWith(&s.endpoint, files); got != 10_000 {
+		t.Errorf("maxclients was set, and is %d", got)
 	}
 }

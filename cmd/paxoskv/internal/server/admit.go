@@ -30,11 +30,11 @@ type door struct {
 func (s *Server) maxClients(at *endpoint) int { return s.maxClientsWith(at, s.readFiles()) }
 
 func (s *Server) maxClientsWith(at *endpoint, files sys.Files) int {
-	share := files.Clients
+	share := min(files.Clients, s.maxConnections())
 	if at == &s.sentinelPort { // its clients need no password, so they must not take all
 		share /= 2
 	}
-	return min(int(s.limits.Load().clients), share, s.maxConnections())
+	return min(int(s.limits.Load().clients), share)
 }
 
 // maxConnections returns how many connections the memory allows on all ports.
@@ -85,17 +85,19 @@ func (s *Server) admit(to *endpoint, files sys.Files) (why string) {
 
 // whyFull returns "" if an endpoint has room for a client. The caller holds door.mu.
 func (s *Server) whyFull(at *endpoint, files sys.Files) string {
+	isShort := s.door.sockets >= min(files.Clients, s.maxConnections()) ||
+		at.admitted >= s.maxClientsWith(at, files)
 	switch limit := s.limits.Load().clients; {
 	case int64(at.admitted) >= limit:
 		return fmt.Sprintf("%d are connected, and --maxclients is %d. Look for leaked connections "+
 			"with CLIENT LIST, close idle ones with --idle-timeout, or raise the limit",
 			at.admitted, limit)
-	case s.door.sockets >= s.maxConnections():
+	case s.maxConnections() < files.Clients && isShort:
 		return fmt.Sprintf("%d are connected, and %s of memory allow no more. Look for leaked "+
 			"connections with CLIENT LIST, close idle ones with --idle-timeout, add memory, or set "+
 			"--maxclients",
 			s.door.sockets, human(int(s.buffers.processMemory.Load())))
-	case s.door.sockets >= files.Clients || at.admitted >= s.maxClientsWith(at, files):
+	case isShort:
 		return fmt.Sprintf("%d are connected, and the limit of %d open files allows no more. Look "+
 			"for leaked connections with CLIENT LIST, close idle ones with --idle-timeout, or "+
 			"raise the limit (ulimit -n, LimitNOFILE)", s.door.sockets, files.Limit)

@@ -147,6 +147,9 @@ func (s *Server) shed() {
 // relieve makes room for an allocation that cannot wait or fail, such as one of a log entry. It
 // reports whether it has closed clients. The account recovers with the next measurement.
 func (s *Server) relieve() bool {
+	if s.Spare == nil {
+		return false
+	}
 	b := &s.buffers
 	before := b.total()
 	b.afford(-before)

@@ -174,6 +174,9 @@ func (c *conn) fill() error {
 // admitLong waits until the input may take so many bytes. Meanwhile the rest of the command stays
 // in the socket.
 func (c *conn) admitLong(bytes int) bool {
+	if !c.in.authenticated { // its commands are short, and nobody may have to wait for it
+		return true
+	}
 	c.busy.Store(true)
 	defer c.busy.Store(false)
 	return c.server.buffers.commands.take(c.server.ended, &c.longCommand, bytes)
@@ -425,6 +428,7 @@ func (c *conn) pass(replies []byte) (sent bool) {
 		if err != nil || c.write() != nil {
 			c.closing = true
 		}
+		c.server.buffers.replies.release(&c.longReply)
 		return c.outbox.isBypassed()
 	case len(c.out.Buffer) == 0:
 		c.out.Buffer = replies

@@ -120,9 +120,12 @@ func (c *call) spareBytes() int { return c.granted.maxBytes - max(c.spent.bytes,
 // setLimit raises the limit, as far as the machine's size allows.
 func (c *call) setLimit(w work) { c.limit = work{w.steps, min(w.bytes, c.granted.maxBytes)} }
 
+// isReadLimited reports whether ReadWithin has lowered the budget.
+func (c *call) isReadLimited() bool { return c.readLimit != 0 && c.limit.bytes < c.granted.bytes }
+
 func (c *call) exceedBudget() {
-	if bytes := c.spent.bytes + len(c.out.Buffer); c.readLimit != 0 && bytes > c.readLimit {
-		c.needs = max(c.needs, bytes)
+	if lacks := c.spent.bytes - c.limit.bytes; lacks > 0 && c.isReadLimited() {
+		c.needs = max(c.needs, c.readLimit+lacks)
 		c.refusal = errSpace
 		panic(overBudget{})
 	}

@@ -65,6 +65,13 @@ func TestReadWithin(t *testing.T) {
 	if length, needs := read("GET long", 11e5); length < 1e6 || needs != 0 {
 		t.Errorf("within 1.1 MB: a result of %d, and it needs %d", length, needs)
 	}
+	const script = "return#redis.call('get','long')"
+	c.do("SCRIPT LOAD " + script)
+	burst := Request{Protocol: 2, Commands: [][][]byte{words("GET long"),
+		words("EVAL_RO " + script + " 0")}}
+	if result, _, needs := c.ReadWithin(&burst, 15e5); needs == 0 {
+		t.Errorf("a script after a long reply gets %q", result[len(result)-100:])
+	}
 	if got := c.do("GET long"); len(got) < 1e6 {
 		t.Errorf("a later command keeps the limit: %s", got)
 	}
