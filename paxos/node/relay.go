@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 
 	"wirepaxos/paxos"
@@ -83,8 +84,15 @@ func (n *Node) toAdmin(m adminMessage) {
 
 // sendAdmin sends a message from the loop.
 func (n *Node) sendAdmin(to paxos.NodeID, m adminMessage) {
-	n.net.Send(0, &paxos.Message{Kind: wire.KindAdmin, To: to, Flags: m.flags,
+	n.net.Send(n.adminSender(), &paxos.Message{Kind: wire.KindAdmin, To: to, Flags: m.flags,
 		Token: m.token, Sequence: m.sequence, Data: []byte(m.text)})
+}
+
+// adminSender returns the index of the local node that sends Admin messages. That is a server if
+// there is one, since peers take only surveys from a client.
+func (n *Node) adminSender() int {
+	isServer := func(l *localNode) bool { return n.net.Roles(l.id)&cluster.Replica != 0 }
+	return max(slices.IndexFunc(n.nodes, isServer), 0)
 }
 
 // remoteLeader returns the leader as far as a local role knows, if it runs in another process.
