@@ -55,6 +55,9 @@ func TestStartBringsTheNoteUpToDate(t *testing.T) {
 	if r.reached() >= l.Newest() {
 		t.Fatal("the vote was recorded before the crash")
 	}
+	if l.note.want.sequence == l.Newest() {
+		t.Fatal("the start takes the note for current")
+	}
 	w := Start(l, x.files, false, func() {})
 	defer w.Stop()
 	stalltest.Await(t, "a note of the last vote", func() bool {
