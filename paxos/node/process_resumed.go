@@ -2,13 +2,9 @@ package node
 
 import (
 	"context"
-	"sync"
 
-	"wirepaxos/paxos/node/internal/vmclock"
+	"wirepaxos/paxos/internal/shell/vmclock"
 )
-
-// clockPage is a variable so that tests can replace it.
-var clockPage = sync.OnceValue(func() *vmclock.Page { return vmclock.Map(vmclock.Device) })
 
 // openGeneration returns the generation of the virtual machine, if that has a counter, and begins
 // to follow the kernel's log. Call it before the incarnation is drawn. A snapshot cannot harm a
@@ -18,7 +14,7 @@ func (p *Process) openGeneration(hasKeys, isWholeCluster bool) *vmclock.Generati
 		return nil
 	}
 	p.generation, _ = openKernelLog()
-	return clockPage().Generation()
+	return vmclock.OfMachine().Generation()
 }
 
 // watchGeneration ends the process when the kernel's log reports that its machine has resumed from

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"wirepaxos/paxos/node/internal/vmclock"
-	"wirepaxos/paxos/node/internal/vmclock/vmclocktest"
+	"wirepaxos/paxos/internal/shell/vmclock"
+	"wirepaxos/paxos/internal/shell/vmclock/vmclocktest"
 	"wirepaxos/paxos/seal"
 )
 
@@ -36,8 +36,8 @@ func TestNewGenerationEndsTheProcess(t *testing.T) {
 // The loop itself finds that the generation counter has changed, before any role takes a step.
 func TestGenerationCounterEndsTheProcess(t *testing.T) {
 	device := vmclocktest.New(t, true)
-	defer func(real func() *vmclock.Page) { clockPage = real }(clockPage)
-	clockPage = func() *vmclock.Page { return vmclock.Map(device.Path) }
+	defer func(real func() *vmclock.Page) { vmclock.OfMachine = real }(vmclock.OfMachine)
+	vmclock.OfMachine = func() *vmclock.Page { return vmclock.Map(device.Path) }
 	x := newSolo(t, oneReplica...)
 	x.stop()
 	x.diary = &diary{}

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"wirepaxos/paxos"
-	"wirepaxos/paxos/node/internal/vmclock"
+	"wirepaxos/paxos/internal/shell/vmclock"
 )
 
 // A process that has resumed from a snapshot of its memory would repeat nonces, and vote although

@@ -122,7 +122,7 @@ func (c *Client) Follow(from EventPosition) *Subscription {
 }
 
 // Next waits for the next event. If ctx ends first, the subscription can go on. Any other error is
-// final: ErrGap, ErrClosed, or errors.ErrUnsupported if the replicas keep no events.
+// final: ErrGap, ErrClosed, ErrResumed, or errors.ErrUnsupported if the replicas keep no events.
 func (s *Subscription) Next(ctx context.Context) (Event, error) {
 	c := s.client
 	c.mu.Lock()
@@ -131,6 +131,8 @@ func (s *Subscription) Next(ctx context.Context) (Event, error) {
 		switch {
 		case s.closed:
 			return Event{}, errUnfollowed
+		case c.generation.HasEnded():
+			return Event{}, ErrResumed
 		case c.closed:
 			return Event{}, fmt.Errorf("replica: %w", errClientClosed)
 		case ctx.Err() != nil:
@@ -144,7 +146,9 @@ func (s *Subscription) Next(ctx context.Context) (Event, error) {
 			return event, err
 		}
 		stop := context.AfterFunc(ctx, c.interruptFollowers)
-		s.await(func() bool { return s.follower.Ready() || s.closed || ctx.Err() != nil })
+		s.await(func() bool {
+			return s.follower.Ready() || s.closed || ctx.Err() != nil || c.generation.HasEnded()
+		})
 		stop()
 	}
 }

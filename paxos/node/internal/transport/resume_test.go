@@ -8,9 +8,9 @@ import (
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
 	"wirepaxos/paxos/internal/core/wire"
+	"wirepaxos/paxos/internal/shell/vmclock"
+	"wirepaxos/paxos/internal/shell/vmclock/vmclocktest"
 	"wirepaxos/paxos/node/internal/fakeport"
-	"wirepaxos/paxos/node/internal/vmclock"
-	"wirepaxos/paxos/node/internal/vmclock/vmclocktest"
 	"wirepaxos/paxos/seal"
 )
 

@@ -13,7 +13,7 @@ import (
 	"wirepaxos/paxos/internal/core/thrifty"
 	"wirepaxos/paxos/internal/core/wire"
 	"wirepaxos/paxos/internal/shell/paths"
-	"wirepaxos/paxos/node/internal/vmclock"
+	"wirepaxos/paxos/internal/shell/vmclock"
 	"wirepaxos/paxos/seal"
 )
 

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"wirepaxos/paxos/node/internal/vmclock/vmclocktest"
+	"wirepaxos/paxos/internal/shell/vmclock/vmclocktest"
 )
 
 func TestOnlyAResumptionEndsAGeneration(t *testing.T) {

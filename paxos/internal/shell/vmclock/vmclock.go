@@ -13,6 +13,7 @@ import (
 	"encoding/binary"
 	"io"
 	"os"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
@@ -30,6 +31,9 @@ const (
 	magic      = 0x4b4c4356
 	hasCounter = 1 << 8 // VMCLOCK_FLAG_VM_GEN_COUNTER_PRESENT
 )
+
+// OfMachine returns the page of Device, which it maps once. Tests replace it.
+var OfMachine = sync.OnceValue(func() *Page { return Map(Device) })
 
 // Page is a mapped page that has a generation counter.
 type Page struct{ counter *atomic.Uint64 }
