@@ -89,9 +89,9 @@ func (a *account) clusterSize() uint64 {
 	return uint64(a.processMemory.Load() / dataShare)
 }
 
-// These functions return the shares of the account. All of them together fit it.
+// These functions return the shares of the account.
 
-func (a *account) forLongCommands() int64 { return a.share(4) }
+func (a *account) forLongCommands() int64 { return a.share(3) }
 func (a *account) forLongReplies() int64  { return a.share(4) }
 func (a *account) forTracking() int64     { return min(a.share(4), maxTracked) }
 

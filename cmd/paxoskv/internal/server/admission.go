@@ -10,8 +10,8 @@ import (
 
 // admission lets long commands or replies take memory in turn. It admits the claims in the order of
 // their arrival, while those before them hold less than the capacity. The oldest claim may always
-// grow, so claims never wait for each other in a circle. All of them together exceed the capacity
-// by at most two claims.
+// grow, so claims never wait for each other in a circle. Short claims may pass the long ones. All
+// of them together exceed the capacity by at most two claims and the short ones' lane.
 type admission struct {
 	capacity func() int64
 	isFull   atomic.Bool // a new claim would wait
@@ -119,16 +119,27 @@ func (a *admission) remove(c *claim) {
 	c.bytes, c.wanted = 0, 0
 }
 
+// A claim of up to 1/shortClaim of the capacity is short. Short ones have 1/shortLane more.
+const shortClaim, shortLane = 16, 4
+
 // advance grants the claims whose turn has come.
 func (a *admission) advance() {
 	capacity := a.capacity()
-	defer func() { a.isFull.Store(a.held > 0 && a.held >= capacity) }()
+	short := int64(0) // bytes of the short claims
+	for _, c := range a.claims {
+		if c.bytes <= capacity/shortClaim {
+			short += c.bytes
+		}
+	}
 	for i, c := range a.claims {
 		if c.wanted <= c.bytes {
 			continue
 		}
-		if i > 0 && a.held >= capacity {
-			return
+		mayPass := c.wanted <= capacity/shortClaim && short < capacity/shortLane
+		if mayPass {
+			short += c.wanted - c.bytes
+		} else if i > 0 && a.held >= capacity {
+			continue
 		}
 		a.held += c.wanted - c.bytes
 		c.bytes = c.wanted
@@ -137,6 +148,7 @@ func (a *admission) advance() {
 			c.granted = nil
 		}
 	}
+	a.isFull.Store(a.held > 0 && a.held >= capacity)
 }
 
 // sweep ends the claims of clients that send slowly or not at all, so that nobody waits for them.
@@ -162,4 +174,33 @@ func (a *admission) sweep(now time.Time) {
 		}
 	}
 	a.advance()
+}
+
+// fill reads more input, and shows the progress of a long command to those that wait behind it.
+func (c *conn) fill() error {
+	if c.in.isSmall() {
+		return c.in.fill()
+	}
+	before := c.in.unread()
+	c.longCommand.isReading.Store(true)
+	err := c.in.fill()
+	c.longCommand.isReading.Store(false)
+	c.longCommand.received.Add(int64(c.in.unread() - before))
+	return err
+}
+
+// admitLong waits until the input may take so many bytes. Meanwhile the rest of the command stays
+// in the socket.
+func (c *conn) admitLong(bytes int) bool {
+	if !c.in.authenticated { // its commands are short, and nobody may have to wait for it
+		return true
+	}
+	c.busy.Store(true)
+	defer c.busy.Store(false)
+	return c.server.buffers.commands.take(c.server.ended, &c.longCommand, bytes)
+}
+
+func (c *conn) releaseClaims() {
+	c.server.buffers.commands.release(&c.longCommand)
+	c.server.buffers.replies.release(&c.longReply)
 }

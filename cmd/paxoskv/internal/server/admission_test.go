@@ -38,6 +38,18 @@ func TestAdmissionIsInOrder(t *testing.T) {
 	}
 }
 
+func TestShortClaimsPassLongOnes(t *testing.T) {
+	a := newAdmission(1600)
+	a.has(new(claim), 2000)
+	passed := 0
+	for a.has(new(claim), 100) {
+		passed++
+	}
+	if passed != 4 || a.has(new(claim), 101) {
+		t.Errorf("%d short claims have passed, and all hold %d", passed, a.held)
+	}
+}
+
 func TestNobodyWaitsForASlowClient(t *testing.T) {
 	for received, lapses := range map[int64]bool{0: true, 1000: true, minProgress: false} {
 		a, now := newAdmission(10), time.Now()

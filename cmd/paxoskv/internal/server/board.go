@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,16 +15,19 @@ import (
 // has installed a snapshot reads them before it answers a client.
 const (
 	pausePost  = "pause"   // END DURATION ONLYWRITES of the last CLIENT PAUSE or UNPAUSE
-	killPost   = "kill"    // a number that changes with each CLIENT KILL
+	killPost   = "kill:"   // and a node: its latest commands CLIENT KILL
 	memoryPost = "memory:" // and a node: the maxmemory that suits that replica
 )
 
 // board is this replica's view of the store's board.
 type board struct {
 	now atomic.Pointer[store.Board]
+	// edition is that of the pause in force. Read it before the pause.
+	edition atomic.Uint64
 	// obeying orders the calls of obeyPause.
 	obeying sync.Mutex
-	pause   string // the value that is in force
+	pause   string     // the value that is in force
+	killing sync.Mutex // held by postKill
 }
 
 func (b *board) values() store.Board {
@@ -42,7 +44,7 @@ func (s *Server) post(name, value string) error {
 
 // posted is Store.Posted.
 func (s *Server) posted(now store.Board, isRestored bool) {
-	hasMissedKill := isRestored && now[killPost] != s.board.values()[killPost]
+	before := s.board.values()
 	s.board.now.Store(&now)
 	s.fitMaxMemory()
 	wait.Wake(s.sizes.wake)
@@ -50,9 +52,12 @@ func (s *Server) posted(now store.Board, isRestored bool) {
 		return
 	}
 	s.obeyPause(isRestored || s.quorum.lost() != nil)
-	if hasMissedKill && s.quorum.caughtUp.Load() { // nobody knows whom it has meant
-		for _, c := range s.clients.list() {
-			c.outbox.close(c)
+	if isRestored && s.quorum.caughtUp.Load() {
+		for _, args := range missedKills(before, now) {
+			select {
+			case s.others.asked <- request{asker: s.Node, args: args}:
+			default:
+			}
 		}
 	}
 }
@@ -63,7 +68,9 @@ func (s *Server) obeyPause(isLate bool) {
 	b := &s.board
 	b.obeying.Lock()
 	defer b.obeying.Unlock()
-	value := b.values()[pausePost]
+	values := b.values()
+	defer b.edition.Store(values.Edition())
+	value := values[pausePost]
 	if value == b.pause {
 		return
 	}
@@ -79,6 +86,15 @@ func (s *Server) obeyPause(isLate bool) {
 	s.setPause(&pause{until: now.Add(left), onlyWrites: onlyWrites, over: make(chan struct{})})
 }
 
+// knownEdition returns the value of Request.Edition. So a write that is on its way when a pause
+// begins, as from a replica that lags, comes back and waits.
+func (s *Server) knownEdition() uint64 {
+	if s.level.Load() < feature.Board {
+		return 0
+	}
+	return s.board.edition.Load()
+}
+
 // postPause makes all replicas follow the pause that this one has just begun or lifted.
 func (s *Server) postPause() error {
 	now := time.Now()
@@ -88,11 +104,14 @@ func (s *Server) postPause() error {
 	}
 	left := p.until.Sub(now)
 	value := fmt.Sprint(int64(s.wallTime(now)+left), int64(left), p.onlyWrites)
-	if err := s.post(pausePost, value); err != nil {
-		return fmt.Errorf("ERR the command may hold only for this replica: %w", err)
+	if s.submitControl(store.PostFence(pausePost, value)) != nil {
+		return errLocalPause
 	}
 	return nil
 }
+
+var errLocalPause = redisError("ERR this replica obeys, but it cannot write to the log, so the " +
+	"others may obey late or never: repeat the command when the replica serves again")
 
 // postFor puts on the board what must reach every replica of a cluster-wide command. It returns the
 // query for those that are live.
@@ -103,8 +122,8 @@ func (s *Server) postFor(name string, args [][]byte) (query [][]byte, err error)
 	switch name {
 	case "client|pause", "client|unpause":
 		return [][]byte{[]byte(echoQuery)}, s.postPause() // an answer proves that a replica obeys
-	case "client|kill": // its reply says how many it has reached
-		_ = s.post(killPost, strconv.FormatInt(time.Now().UnixNano(), 10))
+	case "client|kill":
+		s.postKill(args)
 	}
 	return args, nil
 }

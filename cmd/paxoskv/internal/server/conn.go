@@ -158,35 +158,6 @@ func (c *conn) awaitInput() bool {
 	return c.checkInput() && (c.tryLoop() || c.fill() == nil)
 }
 
-// fill reads more input, and shows the progress of a long command to those that wait behind it.
-func (c *conn) fill() error {
-	if c.in.isSmall() {
-		return c.in.fill()
-	}
-	before := c.in.unread()
-	c.longCommand.isReading.Store(true)
-	err := c.in.fill()
-	c.longCommand.isReading.Store(false)
-	c.longCommand.received.Add(int64(c.in.unread() - before))
-	return err
-}
-
-// admitLong waits until the input may take so many bytes. Meanwhile the rest of the command stays
-// in the socket.
-func (c *conn) admitLong(bytes int) bool {
-	if !c.in.authenticated { // its commands are short, and nobody may have to wait for it
-		return true
-	}
-	c.busy.Store(true)
-	defer c.busy.Store(false)
-	return c.server.buffers.commands.take(c.server.ended, &c.longCommand, bytes)
-}
-
-func (c *conn) releaseClaims() {
-	c.server.buffers.commands.release(&c.longCommand)
-	c.server.buffers.replies.release(&c.longReply)
-}
-
 // lingerTimeout is how long a client may be silent before it is closed after a fatal protocol
 // error. On a slow link the rest of its command may take much longer.
 const lingerTimeout = 10 * time.Second
@@ -349,7 +320,7 @@ func (c *conn) dropWaiting(n int) {
 // complete fills in a request's per-connection settings and timestamp.
 func (c *conn) complete(r *store.Request, now time.Time) {
 	r.Protocol, r.Database, r.MaxMemory = c.out.Protocol, c.database, c.server.defaultMaxMemory()
-	r.Wall = c.server.wallTime(now)
+	r.Wall, r.Edition = c.server.wallTime(now), c.server.knownEdition()
 }
 
 // maxReplyBytes is the size of a transaction's replies beyond which its server commands fail.
@@ -436,49 +407,6 @@ func (c *conn) pass(replies []byte) (sent bool) {
 		c.out.Buffer = append(c.out.Buffer, replies...)
 	}
 	return false
-}
-
-// request runs a request and returns the replies. If the outcome is unknown, it closes the
-// connection without a reply.
-func (c *conn) request(r *store.Request, reading bool) (store.Result, error) {
-	c.server.buffers.replies.release(&c.longReply) // its reply is sent or queued
-	began := time.Now()
-	c.complete(r, began)
-	how := writes
-	if reading {
-		how = reads
-		if c.stale {
-			how = staleReads
-		}
-	}
-	if c.server.waitForPause(how == writes && c.server.pausesWrites(r)) {
-		began = time.Now()
-	}
-	if c.cache != nil {
-		c.server.tracker.prepare(c.cache, r)
-	}
-	result, err := c.server.runWatched(how, func() (store.Result, error) {
-		switch {
-		case how != writes:
-			return c.query(r, how)
-		case c.muted():
-			return c.server.writeIn(&c.longRequest, r)
-		}
-		return c.runCounting(*r)
-	})
-	c.timeRequest(began, r.Commands)
-	if err != nil {
-		if !errors.As(err, new(errDown)) && !errors.As(err, new(errFullDisk)) {
-			c.closing = true
-			c.Close()
-		}
-		return result, err
-	}
-	if c.cache != nil {
-		c.server.tracker.finish(c.cache)
-	}
-	c.database = result.Database
-	return result, nil
 }
 
 // write sends the replies of the burst, and queues those that the socket does not take.

@@ -52,7 +52,7 @@ func (c *conn) Receive(b *eventloop.Burst, now time.Time) bool {
 	b.Commands, b.ReadOnly = c.waiting, c.reading
 	if common && len(c.waiting) > 0 {
 		c.complete(&b.Request, now)
-		if c.server.clock.debt.isOwed() { // the machine has just resumed
+		if !c.server.takesCommon() { // a pause or a debt has just begun
 			return false
 		}
 		c.turn, c.began = c.server.disks.begin(), now

@@ -9,6 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"wirepaxos/cmd/paxoskv/internal/eventloop"
 	"wirepaxos/cmd/paxoskv/internal/store"
 	"wirepaxos/paxos/replica"
 )
@@ -35,6 +38,72 @@ func (e errDown) Error() string {
 
 // encodings pools buffers for encoded requests.
 var encodings = sync.Pool{New: func() any { return new([]byte) }}
+
+// request runs a request and returns the replies. If the outcome is unknown, it closes the
+// connection without a reply.
+func (c *conn) request(r *store.Request, reading bool) (result store.Result, err error) {
+	c.server.buffers.replies.release(&c.longReply) // its reply is sent or queued
+	how := writes
+	if reading {
+		how = reads
+		if c.stale {
+			how = staleReads
+		}
+	}
+	for isOutdated := true; isOutdated && err == nil; {
+		result, err = c.attempt(r, how)
+		isOutdated = result.Unfinished && len(result.Replies) == 0
+	}
+	if err != nil {
+		if !errors.As(err, new(errDown)) && !errors.As(err, new(errFullDisk)) {
+			c.closing = true
+			c.Close()
+		}
+		return result, err
+	}
+	if c.cache != nil {
+		c.server.tracker.finish(c.cache)
+	}
+	c.database = result.Database
+	return result, nil
+}
+
+// attempt runs a request once no pause holds it up. As in Redis, a client that has left meanwhile
+// gets nothing done: it may have sent the command again.
+func (c *conn) attempt(r *store.Request, how access) (store.Result, error) {
+	began := time.Now()
+	c.complete(r, began)
+	for c.server.waitForPause(how == writes && c.server.pausesWrites(r)) {
+		if c.hasLeft() && !c.server.draining.Load() { // drain looks the same
+			return store.Result{}, net.ErrClosed
+		}
+		began = time.Now()
+		c.complete(r, began)
+	}
+	if c.cache != nil {
+		c.server.tracker.prepare(c.cache, r)
+	}
+	defer c.timeRequest(began, r.Commands)
+	return c.server.runWatched(how, func() (store.Result, error) {
+		switch {
+		case how != writes:
+			return c.query(r, how)
+		case c.muted():
+			return c.server.writeIn(&c.longRequest, r)
+		}
+		return c.runCounting(*r)
+	})
+}
+
+// hasLeft reports whether the client has closed its side of the connection, or was closed.
+func (c *conn) hasLeft() bool {
+	left := true
+	eventloop.Control(c.socket(), func(fd int) {
+		n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0)
+		left = n > 0
+	})
+	return left
+}
 
 // write runs a request through the log. The error is errDown if it was not applied, or
 // replica.ErrUnknown.

@@ -67,7 +67,7 @@ func (s *Server) status(to *control.Status) {
 		to.Application["most_bytes"] = float64(maxBytes)
 	}
 	if maxBytes > 0 && uint64(bytes) >= maxBytes {
-		to.Trouble = append(to.Trouble, fmt.Sprintf("the store is full: all keys have %s, and "+
+		to.Trouble = append(to.Trouble, fmt.Sprintf("the store is full: its keys take %s, and "+
 			"%s is %s: commands that add to them are refused", human(bytes),
 			s.nameMaxMemory(maxBytes), human(int(maxBytes))))
 	}

@@ -3,6 +3,7 @@ package store
 import (
 	"maps"
 	"slices"
+	"strconv"
 )
 
 // Board has values that the servers keep for each other, by name, from feature.Board on. Unlike a
@@ -14,20 +15,41 @@ type Board map[string]string
 const postCommand = "paxoskv:post"
 
 // Post returns the request that sets a value of the board. An empty value removes the name.
-func Post(name, value string) *Request {
+func Post(name, value string) *Request { return postRequest(name, value, 0) }
+
+// PostFence is Post for a value that servers must know before they submit a request. It begins a
+// new Edition.
+func PostFence(name, value string) *Request { return postRequest(name, value, 1) }
+
+func postRequest(name, value string, fences uint64) *Request {
 	var w encoder
 	w.text(name)
 	w.text(value)
+	w.number(fences)
 	return controlRequest(postCommand, w.data)
+}
+
+// fencesName is the name under which a board counts its fences.
+const fencesName = ""
+
+// Edition counts the fences from 1. The store does not run a request that names an earlier edition:
+// its result is Unfinished, without a reply.
+func (b Board) Edition() uint64 {
+	fences, _ := strconv.ParseUint(b[fencesName], 10, 64) // none at first
+	return fences + 1
 }
 
 // post applies a Post.
 func (s *dataset) post(d *decoder) {
 	s.board = s.board.with(d)
+	if d.number() != 0 {
+		s.board[fencesName] = strconv.FormatUint(s.board.Edition(), 10)
+	}
 	s.notifyPosted(false)
 }
 
 func (s *dataset) notifyPosted(isRestored bool) {
+	s.edition = s.board.Edition()
 	if s.Posted != nil {
 		s.Posted(s.board, isRestored)
 	}

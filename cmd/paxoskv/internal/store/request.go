@@ -17,6 +17,7 @@ type Request struct {
 	Watches   []Watch       // a transaction runs only if none of these has changed; see Park too
 	Commands  [][][]byte    // name and arguments of each
 	Client    uint64        // identifies the sender to the Observer (feature level 1+); 0: none
+	Edition   uint64        // of the board that the sender knows (feature.Board on); 0: any
 }
 
 // Watch is a key under WATCH.
@@ -28,7 +29,7 @@ type Watch struct {
 
 // Append appends the request's encoding: uvarints and length-prefixed byte strings.
 func (r *Request) Append(b []byte) []byte {
-	flags := uint64(r.Protocol) << 2
+	flags := r.Edition<<4 | uint64(r.Protocol)<<2
 	if r.Atomic {
 		flags |= 1
 	}
@@ -92,7 +93,8 @@ func (s *dataset) decode(data []byte) error {
 	s.argsUsed, s.decoded = 0, nil
 	d := decoder{data: data}
 	flags := d.number()
-	r.Protocol, r.Atomic, r.Waited = int(flags>>2), flags&1 != 0, flags&2 != 0
+	r.Protocol, r.Atomic, r.Waited = int(flags>>2&3), flags&1 != 0, flags&2 != 0
+	r.Edition = flags >> 4
 	r.Database = d.database()
 	r.Wall = time.Duration(d.number()) * time.Millisecond
 	r.MaxMemory = d.number()

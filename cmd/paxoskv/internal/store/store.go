@@ -66,6 +66,7 @@ type dataset struct {
 	clockState    clockState
 	subscribers   subscribers
 	board         Board
+	edition       uint64        // of board; 0 counts as 1
 	now           time.Duration // the store's clock, as of the last request: see clock.go
 	level         uint32        // feature level of the last request
 	changes       uint64        // the latest version
@@ -152,7 +153,7 @@ func (s *dataset) keyBytes() (bytes, saving int) {
 // Unfinished is set in a result's first byte if only some of the commands ran, at least one. The
 // rest must be resubmitted. This bounds the work of a log entry without failing a command for the
 // work of earlier ones. A request is never split before a small-reply command (terse in Common),
-// nor within a transaction.
+// nor within a transaction. See Board.Edition for a result without any reply.
 const Unfinished = 0x80
 
 // Apply implements replica.Machine. The result's first byte holds the selected database and, from
@@ -270,6 +271,10 @@ func (store *Store) Elements(database int, key string) (kind string, n int) {
 // run runs the current request, and appends its replies to a buffer.
 func (s *dataset) run(to []byte) []byte {
 	c, r := &s.call, &s.request
+	if r.Edition != 0 && r.Edition < s.edition {
+		c.unfinished = true
+		return to
+	}
 	if s.Observer != nil && r.Client != 0 {
 		c.client = r.Client
 		s.Observer.Begin(c.client)
