@@ -3,6 +3,7 @@ package bench
 import (
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 
@@ -46,6 +47,10 @@ type Failover struct {
 	ValueMs float64 `json:"value_ms"`
 	// to the end of the longest time without an answer: StallReport.Outage
 	OutageMs float64 `json:"outage_ms"`
+
+	// On real machines the killed leader is started again, and then takes the lead back.
+	RestartAtS float64 `json:"restart_at_s,omitempty"` // since the run began
+	RejoinMs   float64 `json:"rejoin_ms,omitempty"`    // the longest pause until it led again
 }
 
 // durable reports whether the fault hit acceptors, which must vote again afterwards.
@@ -155,21 +160,81 @@ func (p *Point) WithFailovers(list []Failover, t cluster.Timing) (FailoverPoint,
 	r := Report{Values: run.Values, Equal: true, Problems: run.Problems, measured: newHistogram(),
 		HeartbeatMs: float64(t.Heartbeat) / 1e6, LeaderTimeoutMs: float64(t.LeaderTimeout) / 1e6}
 	r.StealPercent = run.StealPercent
+	for _, timeline := range run.Timelines {
+		for i := range list {
+			list[i].RejoinMs = timeline.rejoinMs(&list[i])
+		}
+	}
 	r.TakeFailovers(list, len(list))
 	f, err := r.FailoverPoint(p.Series+", pauses", p.Series, p.Config)
 	f.Config = p.Config
 	return f, err
 }
 
+// rejoinMs returns the longest pause between the restart of a killed leader and the first answer
+// under its lead. It leaves out the client's own pauses.
+func (t *Timeline) rejoinMs(f *Failover) (longest float64) {
+	if f.RestartAtS == 0 {
+		return 0
+	}
+	endS := math.Inf(1)
+	for _, l := range t.Leaders {
+		if l.Node == f.Node && l.AtS > f.RestartAtS {
+			endS = min(endS, l.AtS)
+		}
+	}
+	for _, p := range t.Pauses {
+		if p.AtS >= f.RestartAtS && p.AtS < endS && !p.IsOfClient() {
+			longest = max(longest, p.Ms)
+		}
+	}
+	return longest
+}
+
+// rejoinMs returns the longest pause during any rejoin, or 0 if there was none.
+func (p *FailoverPoint) rejoinMs() (longest float64) {
+	for i := range p.Failovers {
+		longest = max(longest, p.Failovers[i].RejoinMs)
+	}
+	return longest
+}
+
+// rejoinRemarks explains the pauses that follow the restarts of the killed leader.
+func (s *Scenario) rejoinRemarks() []string {
+	longest, inMemory := 0.0, false
+	for i := range s.Failovers {
+		longest = max(longest, s.Failovers[i].rejoinMs())
+		inMemory = s.Failovers[i].Config.Storage == string(cluster.StorageMemory)
+	}
+	if longest == 0 {
+		return nil
+	}
+	lines := []string{fmt.Sprintf("After each kill the old leader restarts, rejoins, and takes the "+
+		"lead back. Meanwhile answers paused again, for up to %s ms. The latencies include both "+
+		"pauses.", decimals(longest))}
+	if inMemory {
+		lines = append(lines, "With --storage memory it has lost its promises, so it rejoins by a "+
+			"membership change. Values wait while the leader fills a window of instances with "+
+			"no-ops for that. --storage wal needs no such change, and "+
+			"--set window=4096 shortens it.")
+	}
+	return lines
+}
+
 // killRows returns the table of the kills on real machines. Their clocks differ, so it has only
 // what the client saw.
 func (s *Scenario) killRows() [][]string {
 	rows := [][]string{{"leader killed", "kills", "leader timeout ms", "pause ms: shortest",
-		"median", "longest"}}
+		"median", "longest", "longest in its rejoin"}}
 	for i := range s.Failovers {
 		p := &s.Failovers[i]
+		rejoin := "-"
+		if ms := p.rejoinMs(); ms > 0 {
+			rejoin = decimals(ms)
+		}
 		rows = append(rows, []string{p.Series, fmt.Sprint(p.Kills), fmt.Sprint(p.LeaderTimeoutMs),
-			decimals(p.OutageMs.Min), decimals(p.OutageMs.Median), decimals(p.OutageMs.Max)})
+			decimals(p.OutageMs.Min), decimals(p.OutageMs.Median), decimals(p.OutageMs.Max),
+			rejoin})
 	}
 	return rows
 }

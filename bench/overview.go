@@ -225,6 +225,7 @@ func (s *Scenario) OverviewText() string {
 		paragraph(part.Winners())
 	}
 	table(s.killRows())
+	paragraph(s.rejoinRemarks())
 	table(s.counterRows())
 	paragraph(s.BesidePaper())
 	return strings.TrimSuffix(b.String(), "\n")

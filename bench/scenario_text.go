@@ -149,6 +149,7 @@ func (s *Scenario) Remarks() (lines []string) {
 			lines = addNew(lines, p.Series+": "+p.Unlike)
 		}
 	}
+	lines = append(lines, s.rejoinRemarks()...)
 	lines = slices.Concat(lines, s.pauseRemarks(), s.breakdownRemarks(), sharedLoops(s.surveyed()),
 		s.quietNICsRemark())
 	if len(s.ratioRows()) > 1 {

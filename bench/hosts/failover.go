@@ -140,13 +140,16 @@ func (c *loadedHosts) KillLeader(ctx context.Context,
 		return nil, fmt.Errorf("the leader was killed, and %w", err)
 	}
 	var s control.Status
-	if err := c.client.askJob(ctx, "status", &s); err != nil {
+	var after bench.StallReport
+	err = errors.Join(c.client.askJob(ctx, "status", &s), c.client.askJob(ctx, "stalls", &after))
+	if err != nil {
 		return nil, err
 	}
 	e := bench.Failover{AtS: float64(outage.From-phase.From) / 1e9, How: "killed",
 		Role: bench.RoleProposer, Node: leaderID, Ballot: led.Ballot,
 		Next:    uint16(s.Clients[0].Proposer),
 		StallMs: outage.Ms(), ValueMs: outage.Ms(), OutageMs: outage.Ms()}
+	e.RestartAtS = float64(after.Last-phase.From) / 1e9
 	c.kills = append(c.kills, e)
 	if _, err := c.hosts[0].call(ctx, message{Kind: kindRestart}); err != nil {
 		return nil, err

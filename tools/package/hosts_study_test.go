@@ -38,7 +38,7 @@ func TestHostsFailOver(t *testing.T) {
 	h := newSSHHosts(t, "sshover", 3, "")
 	out := h.sh(h.desk, briefly+line+" --setups afxdp --kills 2 --rate 1000")
 	h.isClean()
-	h.printed(out, `Kill 2 of 2: no answer came for [\d.]+ ms`)
+	h.printed(out, `Kill 2 of 2: no answer came for [\d.]+ ms`, "longest in its rejoin")
 	sc := h.sweep("failover")
 	if len(sc.Failovers) != 1 || len(sc.Failovers[0].Failovers) != 2 {
 		t.Fatalf("the kills are %+v", sc.Failovers)
