@@ -83,10 +83,29 @@ func (s *Setup) limitLine() string {
 	}
 }
 
+// BestWithinLimit names the set-up with the highest rate within the limit of the 99th percentile,
+// and returns its LimitText. It returns "" unless all have the same limit, and one has kept it.
+func (s *Scenario) BestWithinLimit() (name, limit string) {
+	all := s.contenders()
+	if !haveOneLimit(all) {
+		return "", ""
+	}
+	sortByRate(all, (*Setup).rateWithinLimit)
+	if all[0].rateWithinLimit().Median == 0 {
+		return "", ""
+	}
+	return all[0].Name, all[0].LimitText()
+}
+
+// haveOneLimit reports whether there are several set-ups, and all have the same limit.
+func haveOneLimit(all []Setup) bool {
+	differs := func(u Setup) bool { return u.LimitText() != all[0].LimitText() }
+	return len(all) > 1 && all[0].LimitText() != "" && !slices.ContainsFunc(all, differs)
+}
+
 // rankByLimit compares the best two contenders by their rates within the same limit.
 func rankByLimit(all []Setup) []string {
-	differs := func(u Setup) bool { return u.LimitText() != all[0].LimitText() }
-	if len(all) < 2 || all[0].LimitText() == "" || slices.ContainsFunc(all, differs) {
+	if !haveOneLimit(all) {
 		return nil
 	}
 	sortByRate(all, (*Setup).rateWithinLimit)

@@ -19,12 +19,19 @@ import (
 // Result is what Run has measured.
 type Result struct {
 	Suite *bench.Suite // one scenario, with a series for each set-up
-	// Recipe has the commands that run the set-up with the lowest latency, after their hosts.
-	Recipe  []string
-	Fastest string // names that set-up
+	// Recipes are for the set-up with the highest rate within the limit of the 99th percentile, if
+	// there is a limit, and for the one with the lowest latency.
+	Recipes []Recipe
 	Legend  string // explains the floor, if it was measured
 
 	files files
+}
+
+// Recipe says how to run a set-up without this package.
+type Recipe struct {
+	Setup    string
+	Why      string   // "the lowest median latency"; "" if no other set-up was measured
+	Commands []string // each after its hosts
 }
 
 // measurement is one call of Run.
@@ -353,17 +360,37 @@ func (m *measurement) result() *Result {
 	sc.TookS = time.Since(m.suite.Began).Seconds()
 	m.suite.TookS = sc.TookS
 	m.suite.TakeSteal()
-	r := &Result{Suite: m.suite, Fastest: sc.BySize()[0].Fastest(), files: m.files}
+	r := &Result{Suite: m.suite, files: m.files}
 	for _, h := range m.hosts {
 		sc.Hosts = append(sc.Hosts, h.describe())
 	}
 	if m.uses(func(s *setup) bool { return s.floor }) {
 		r.Legend = m.note("%s", m.floorLegend())
 	}
-	for _, s := range m.setups {
-		if s.series == r.Fastest {
-			r.Recipe = m.merge(func(h *host) []string { return m.recipe(h, s) })
+	for _, recipe := range winners(sc.BySize()[0]) {
+		for _, s := range m.setups {
+			if s.series == recipe.Setup {
+				recipe.Commands = m.merge(func(h *host) []string { return m.recipe(h, s) })
+				r.Recipes = append(r.Recipes, recipe)
+			}
 		}
 	}
 	return r
+}
+
+// winners returns the set-ups that get a recipe, without their commands.
+func winners(sc *bench.Scenario) []Recipe {
+	fastest := Recipe{Setup: sc.Fastest()}
+	if len(sc.Setups()) > 1 {
+		fastest.Why = "the lowest median latency"
+	}
+	best, limit := sc.BestWithinLimit()
+	switch best {
+	case "":
+		return []Recipe{fastest}
+	case fastest.Setup:
+		fastest.Why += " and the " + limit
+		return []Recipe{fastest}
+	}
+	return []Recipe{{Setup: best, Why: "the " + limit}, fastest}
 }

@@ -154,7 +154,9 @@ func addHostsLoad(c *cobra.Command, config *hosts.Config) {
 		"where acceptors keep their promises: memory, or wal: a log on disk")
 	f.StringVar(&cl.StateDir, "state-dir", cl.StateDir,
 		"directory on the hosts for the logs of --storage wal, which are removed again")
-	f.DurationVar(&cl.LeaderTimeout, "leader-timeout", cl.LeaderTimeout, "election timeout")
+	f.DurationVar(&cl.LeaderTimeout, "leader-timeout", cl.LeaderTimeout,
+		fmt.Sprintf("election timeout; with --kills the default is %v, as in a cluster file",
+			cluster.New().Timing.LeaderTimeout))
 	f.UintVar(&cl.Stages, "stages", 0,
 		"time one value in this many at each role, and show where the time went")
 	addFrames(f, cl)
@@ -253,9 +255,15 @@ func printHosts(w io.Writer, r *hosts.Result) {
 	for _, note := range sc.Notes { // those from the start have left the screen
 		fmt.Fprintln(w, "* "+note)
 	}
-	if r.Recipe != nil {
-		fmt.Fprintf(w, "\nTo run %s yourself, install wirepaxos on the hosts, and use --peers or a "+
-			"cluster file:\n  %s\n", r.Fastest, strings.Join(r.Recipe, "\n  "))
+	if r.Recipes != nil {
+		fmt.Fprintln(w)
+	}
+	for _, recipe := range r.Recipes {
+		if recipe.Why != "" {
+			fmt.Fprintf(w, "%s has %s.\n", recipe.Setup, recipe.Why)
+		}
+		fmt.Fprintf(w, "To run %s yourself, install wirepaxos on the hosts, and use --peers or a "+
+			"cluster file:\n  %s\n", recipe.Setup, strings.Join(recipe.Commands, "\n  "))
 	}
 }
 
