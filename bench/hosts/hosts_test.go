@@ -266,7 +266,8 @@ func TestRefusedSettingsAreKept(t *testing.T) {
 	const refused = "eth1: coalesce/rx-usecs stays 50: invalid argument"
 	a := &agent{need: &need{Interface: "eth1"}}
 	got := a.refusals(&layer{lines: []string{"eth1: coalesce/rx-usecs: 50 -> 0", refused,
-		"eth1: gro_flush_timeout is 0 already", "eth1: a is skipped: the driver does not have it",
+		"eth1: gro_flush_timeout: 0 already, so nothing changes",
+		"eth1: a is skipped: the driver does not have it",
 		"eth1: b is skipped: the driver does not have it"}}, &layer{lines: []string{refused}})
 	if !slices.Equal(got, []string{refused, "eth1: the driver has no setting a, b"}) {
 		t.Errorf("got %q", got)

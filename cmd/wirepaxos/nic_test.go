@@ -291,7 +291,7 @@ func TestNICDryRun(t *testing.T) {
 	}
 	for _, c := range []struct{ args, says string }{
 		{"tune %s --gro-flush-timeout 200us --dry-run", "gro_flush_timeout: 0 -> 200000"},
-		{"tune %s --busy-poll=off --dry-run", "gro_flush_timeout is 0 already"},
+		{"tune %s --busy-poll=off --dry-run", "gro_flush_timeout: 0 already"},
 		{"attach %s --dry-run", "attach our XDP program"},
 		{"detach %s --dry-run", "nothing is pinned"},
 		{"restore %s --dry-run", "no setting was changed"},

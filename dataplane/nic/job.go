@@ -23,6 +23,7 @@ type job struct {
 	driver
 	refused int // number of refused changes
 
+	triesTable    bool     // if no rule can be made, it tries the RSS table
 	steersSeveral bool     // it makes rules for several queues
 	planned       []uint32 // locations of the rules that a dry run would have made
 }
@@ -68,7 +69,7 @@ func (j *job) plan(changes []change, s setting, value string) []change {
 		j.refused++
 		j.logf("%s cannot be read: %v%s", s.name(), err, j.advice(s, err))
 	case old == value:
-		j.logf("%s is %s already", s.name(), shorten(value))
+		j.logf("%s: %s already, so nothing changes", s.name(), shorten(value))
 	default:
 		return append(changes, change{setting: s, old: old, new: value})
 	}

@@ -66,20 +66,27 @@ func (j *job) steer(r *Rule, by string) error {
 	if err := j.checkQueue(r.Queue); err != nil {
 		return err
 	}
-	switch hashed := j.hashed(r); {
+	hashed := j.hashed(r)
+	switch {
+	case j.countQueues() == 1 && netdev.RunsBelow(j.driverName()) == "":
+		j.logf("all frames arrive on queue 0 already, the only one: no steering is needed")
+		return nil
 	case by == SteerRSS && hashed == "":
 		return fmt.Errorf("%s: --by rss steers only IP packets: raw Ethernet frames arrive on queue "+
 			"0, or where an ntuple rule sends them", j.name())
 	case by == SteerRSS:
 		return j.steerByTable(r, hashed)
-	default:
-		err := j.steerByRule(r)
-		if by == SteerNTuple || hashed == "" || !errors.Is(err, errCannotSteer) {
-			return err
-		}
-		j.Logf("%v; %s are steered instead, by their hash", err, hashed)
-		return j.steerByTable(r, hashed)
 	}
+	j.triesTable = by == SteerAuto && hashed != ""
+	noRule := j.steerByRule(r)
+	if !j.triesTable || !errors.Is(noRule, errCannotSteer) {
+		return noRule
+	}
+	if _, err := j.steeringTable(r); err != nil {
+		return fmt.Errorf("%w; %w", noRule, err)
+	}
+	j.Logf("%v; %s are steered instead, by their hash", noRule, hashed)
+	return j.steerByTable(r, hashed)
 }
 
 // hashed describes the packets that RSS steers, or returns "" if RSS does not cover r's packets.
@@ -93,13 +100,18 @@ func (j *job) hashed(r *Rule) string {
 	return ""
 }
 
+// countQueues returns the number of RX queues, or 0 if it is unknown.
+func (j *job) countQueues() int {
+	if c, err := j.GetChannels(j.name()); err == nil {
+		return int(c.RxCount + c.CombinedCount)
+	}
+	return j.link.Attrs().NumRxQueues
+}
+
 // checkQueue refuses a queue that does not exist: some drivers accept the rule and drop the
 // packets.
 func (j *job) checkQueue(queue int) error {
-	queues := j.link.Attrs().NumRxQueues
-	if c, err := j.GetChannels(j.name()); err == nil {
-		queues = int(c.RxCount + c.CombinedCount)
-	}
+	queues := j.countQueues()
 	if queue >= max(queues, 1) {
 		return fmt.Errorf("%s: queue %d does not exist (it has 0 to %d): `wirepaxos nic tune %s "+
 			"--queues %d` may give it more", j.name(), queue, max(queues, 1)-1, j.name(), queue+1)
@@ -136,15 +148,30 @@ func (j *job) noRules(r *Rule, why error) error {
 			"queues than theirs take the slow path through the kernel; to avoid that, run them in "+
 			"one process on one queue, or give each a NIC", j.name(), errCannotSteer, why)
 	}
-	advice := "or use queue 0, where such frames arrive"
-	if j.hashed(r) != "" {
-		advice = "or try --by rss"
+	if j.triesTable {
+		return fmt.Errorf("%s: %w by rules: %w", j.name(), errCannotSteer, why)
+	}
+	advice := j.withoutSteering(r)
+	if j.hashed(r) == "" {
+		advice += ", or use queue 0, where such frames arrive"
+	} else if _, err := j.steeringTable(r); err == nil {
+		advice += ", or try --by rss"
 	}
 	if r.VLAN != 0 {
 		advice += ", or try it without --vlan: many NICs look behind the tag"
 	}
-	return fmt.Errorf("%s: %w by rules: %w: leave the interface one queue (`wirepaxos nic tune %s "+
-		"--queues 1`), %s", j.name(), errCannotSteer, why, j.name(), advice)
+	return fmt.Errorf("%s: %w by rules: %w: %s", j.name(), errCannotSteer, why, advice)
+}
+
+// withoutSteering says how to avoid the slow path on a NIC that cannot steer. It never advises to
+// remove a queue that the rule or a socket uses.
+func (j *job) withoutSteering(r *Rule) string {
+	if r.Queue == 0 && !j.othersMayPoll(0) {
+		return fmt.Sprintf("leave the interface one queue (`wirepaxos nic tune %s --queues 1`)",
+			j.name())
+	}
+	return "nodes work without steering, but frames on other queues than theirs take the slow path " +
+		"through the kernel; to avoid that, give each process an interface of its own with one queue"
 }
 
 // planRule plans the rule at a free location of the table, and before it the changes that it needs.
@@ -212,24 +239,32 @@ func (j *job) planRemoval(p *PlacedRule) (change, error) {
 		"`ethtool -N %s delete %d` removes it", j.name(), p.Place, p, j.name(), p.Place)
 }
 
-// steerByTable points every RSS table entry at r.Queue. hashed describes the affected packets.
-func (j *job) steerByTable(r *Rule, hashed string) error {
+// steeringTable returns the RSS table, or why it cannot steer the packets of r.
+func (j *job) steeringTable(r *Rule) ([]uint32, error) {
 	if below := netdev.RunsBelow(j.driverName()); below != "" {
-		advice := fmt.Sprintf("leave it one queue (`wirepaxos nic tune %s --queues 1`)", j.name())
+		advice := j.withoutSteering(r)
 		if below == netdev.Ports {
 			advice = "steer on each of them"
 		}
-		return fmt.Errorf("%s: %w by RSS: packets arrive on %s, where this table does not count: %s",
-			j.name(), errCannotSteer, below, advice)
+		return nil, fmt.Errorf("%s: %w by RSS: packets arrive on %s, where this table does not "+
+			"count: %s", j.name(), errCannotSteer, below, advice)
 	}
 	table, err := readIndirection(j.driver)
 	if unsupported(err) {
-		return fmt.Errorf("%s: %w by RSS: its driver has no indirection table (%w): leave the "+
-			"interface one queue (`wirepaxos nic tune %s --queues 1`)", j.name(), errCannotSteer,
-			err, j.name())
+		return nil, fmt.Errorf("%s: %w by RSS: its driver has no indirection table (%w): %s",
+			j.name(), errCannotSteer, err, j.withoutSteering(r))
 	}
 	if err != nil {
-		return fmt.Errorf("%s: read its indirection table: %w", j.name(), err)
+		return nil, fmt.Errorf("%s: read its indirection table: %w", j.name(), err)
+	}
+	return table, nil
+}
+
+// steerByTable points every RSS table entry at r.Queue. hashed describes the affected packets.
+func (j *job) steerByTable(r *Rule, hashed string) error {
+	table, err := j.steeringTable(r)
+	if err != nil {
+		return err
 	}
 	old := formatTable(table)
 	all := formatTable(slices.Repeat([]uint32{uint32(r.Queue)}, len(table)))

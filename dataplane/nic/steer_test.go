@@ -404,3 +404,25 @@ func TestSteerSeveralQueues(t *testing.T) {
 	expect(t, again().steerAll(rules, SteerAuto), "no ntuple filters", "work without them")
 	w.expectChanges(t)
 }
+
+func TestOneQueueNeedsNoSteering(t *testing.T) {
+	w := newTrial(t, &fake{channels: queues(1, 4)})
+	must(t, w.steer(&Rule{UDPPort: 7000}, SteerAuto))
+	w.expectLine(t, "no steering is needed")
+	w.expectChanges(t)
+}
+
+// A NIC that cannot steer is not told to try RSS, or to remove a queue that is in use.
+func TestAdviceWithoutSteering(t *testing.T) {
+	for queue, bound := range map[int][]Holder{0: {{Queue: 1}}, 2: nil} {
+		for _, by := range []string{SteerAuto, SteerNTuple, SteerRSS} {
+			w := newTrial(t, &fake{channels: queues(4, 4), bound: bound})
+			err := w.steer(&Rule{UDPPort: 7000, Queue: queue}, by)
+			expect(t, err, "cannot steer", "an interface of its own")
+			if text := err.Error(); strings.Contains(text, "--queues") ||
+				strings.Contains(text, "--by") {
+				t.Errorf("queue %d, by %s: %v", queue, by, err)
+			}
+		}
+	}
+}

@@ -60,7 +60,7 @@ func TestTuneAndRestore(t *testing.T) {
 		*f.coalesce != (ethtool.Coalesce{RxMaxCoalescedFrames: 77}) {
 		t.Error(settingsOf(f))
 	}
-	w.expectLine(t, "coalesce/adaptive-tx is 0 already")
+	w.expectLine(t, "coalesce/adaptive-tx: 0 already")
 	w.expectLine(t, "queues: rx 0 tx 0 combined 4 -> rx 0 tx 0 combined 2")
 	w.expectLine(t, "irq/31: 2 -> 0-1")
 	w.expectLine(t, "irq/33 is skipped", "the kernel places this interrupt itself", "another core")

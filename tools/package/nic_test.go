@@ -37,7 +37,7 @@ func TestLongCloudAndCapture(t *testing.T) {
 	}
 	for id := 1; id <= 3; id++ {
 		m.sh(id, lines[0])
-		m.cannotSteer(id, lines[1]) // the page says to skip it then
+		m.printed(m.sh(id, lines[1]), "no steering is needed") // the veth has one queue
 		m.start(id, "", lines[2])
 	}
 	m.shows(1, "wirepaxos admin status", "^well: ")

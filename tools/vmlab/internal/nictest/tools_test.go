@@ -168,10 +168,14 @@ func TestNICTune(t *testing.T) {
 		t.Errorf("not all was put back: %+v", l)
 	}
 	succeed(t, []string{"no setting was changed"}, "nic", "restore", a)
+	wantStatus, want := 2, "its driver has no"
+	if l := list(t, b); l.Queues.Usable() == 1 {
+		wantStatus, want = 0, "no steering is needed"
+	}
 	for _, args := range [][]string{{"--ethertype", "0x88B5", "--queue", "0"},
 		{"--udp-port", "7000", "--queue", "0"}} {
-		if said, status := program(t, append([]string{"nic", "steer", b},
-			args...)...); status != 2 || !strings.Contains(said, "its driver has no") {
+		said, status := program(t, append([]string{"nic", "steer", b}, args...)...)
+		if status != wantStatus || !strings.Contains(said, want) {
 			t.Errorf("virtio_net steers nothing: exit status %d\n%s", status, said)
 		}
 	}
