@@ -102,7 +102,7 @@ var causes = []cause{
 			return s.Idle != "spin", "idle " + s.Idle
 		})},
 	{"Frames took the slow path through the kernel to",
-		"run the `wirepaxos nic steer` command that `wirepaxos admin status` prints there",
+		"`wirepaxos admin status` there says how to avoid that, usually by `wirepaxos nic steer`",
 		"its NIC does not steer them to one queue, so add --queues 1",
 		ofFrames(func(a *loopsurvey.Activity) uint64 { return a.Slow })},
 	{"The NIC or the kernel lost packets of",

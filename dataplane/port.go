@@ -111,10 +111,16 @@ type Info struct {
 	// ReceivedBy names the process that Steer makes receive for this one, and that forwards its
 	// frames. It is empty if the NIC can tell the two apart.
 	ReceivedBy string `json:",omitempty"`
+
+	// CannotSteer is set if Steer would fail, since the interface is a veth.
+	CannotSteer bool `json:",omitempty"`
 }
 
 // SteerAdvice says how to avoid the slow path.
 func (i *Info) SteerAdvice() string {
+	if i.CannotSteer {
+		return "give each process a veth of its own with one queue, since a veth cannot steer frames"
+	}
 	if i.ReceivedBy == "" {
 		return "run `" + i.Steer + "`"
 	}

@@ -171,8 +171,7 @@ func TestRolesThatLookAlike(t *testing.T) {
 	all := newSharing(t, path).startSharing(lab, 2, 3, 4, 5, 6)
 	for _, p := range all[:2] { // no process reads queue 0, so they take the slow path
 		eventually(t, "the advice", func() bool {
-			return strings.Contains(p.Stderr.String(), "keep node 1 running, which receives for "+
-				"this process too, and run `wirepaxos "+rule+"`")
+			return strings.Contains(p.Stderr.String(), "a veth cannot steer frames")
 		}, p.Stderr.String)
 	}
 }

@@ -102,11 +102,12 @@ func (w *watch) explainMTU(mtu int) string {
 
 // explainUnsteered returns what to do about n packets on queues without a socket.
 func (w *watch) explainUnsteered(n uint64) string {
+	info := dataplane.Info{Steer: w.config.steerCommand(), ReceivedBy: w.config.ReceivedBy,
+		CannotSteer: w.isVeth}
 	if w.port.SlowFD() < 0 {
 		return fmt.Sprintf("%d frames arrived on queues that no process reads: if they are for "+
-			"this one, run `%s`", n, w.config.steerCommand())
+			"this one, %s", n, info.SteerAdvice())
 	}
-	info := dataplane.Info{Steer: w.config.steerCommand(), ReceivedBy: w.config.ReceivedBy}
 	return "frames arrive on other queues. This process receives its own through the kernel, " +
 		"which is slower: to avoid that, " + info.SteerAdvice()
 }

@@ -318,6 +318,7 @@ func (p *Port) Info() dataplane.Info {
 	if p.counters.RxSlow > 0 {
 		info.Steer = p.watch.slowPathCure()
 		info.ReceivedBy = p.watch.config.ReceivedBy
+		info.CannotSteer = p.watch.isVeth && !p.watch.stripped.Load()
 	}
 	if p.stall.stuck.Load() {
 		info.Note = joinNotes(info.Note, stuckText)

@@ -111,7 +111,7 @@ func TestUnsteeredIsCounted(t *testing.T) {
 		return a.Counters().Unsteered == frames
 	})
 	refresh(t, a)
-	told.expect(t, a, "`wirepaxos nic steer wpa --ethertype 0x88B5 --queue 0`")
+	told.expect(t, a, "a veth cannot steer frames")
 	// A port that opens later does not count earlier frames.
 	a1 := openPort(t, onQueue(ca, 1))
 	refresh(t, a1)

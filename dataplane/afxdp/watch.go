@@ -27,6 +27,7 @@ type watch struct {
 	prefill []uint32 // while parked: the cells for the next socket
 	index   int      // of the interface that the socket is, or was, bound to
 	needs   int      // MTU of the interface that the longest frame needs
+	isVeth  bool     // the interface has neither steering rules nor an RSS table
 	parked  bool     // the interface is gone, and the loop has placeholder rings
 	retry   bool     // refresh again soon, even without an event
 
@@ -84,7 +85,8 @@ func (p *Port) attend(config Config) *Error {
 	if err == nil {
 		p.watch = &watch{port: p, config: c, memory: p.umem, index: p.nic.index, netns: -1,
 			needs: p.mtu + p.headerLen - p.link.LinkLen(), done: make(chan struct{}),
-			program: p.steering, health: Health{State: LinkUp, MTU: p.nic.mtu}}
+			program: p.steering, health: Health{State: LinkUp, MTU: p.nic.mtu},
+			isVeth: p.nic.driver == "veth"}
 		report := func(line string) { p.watch.tell("%s", line) }
 		late := p.nic.carrier && c.LinkWait >= 0 &&
 			!WaitForLink(p.nic.index, c.LinkWait, cancel, report)

@@ -113,7 +113,7 @@ func TestClusterOnTheSlowPath(t *testing.T) {
 		if ctx.Err() != nil {
 			t.Fatalf("replica %d: %v, %+v", i+1, err, s)
 		}
-		warns := regexp.MustCompile(fmt.Sprintf("100 %% of the frames .* steer .* --queue %d", i))
+		warns := regexp.MustCompile(fmt.Sprintf("queue %d: 100 %% .* cannot steer", i))
 		if err == nil && len(s.Unready) == 0 && slices.ContainsFunc(s.Trouble, warns.MatchString) {
 			i++
 		}
