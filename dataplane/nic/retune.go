@@ -94,6 +94,10 @@ func (j *job) quietly() *job {
 }
 
 // followLoop makes or ends the deferral that Tune has recorded for a queue.
+//
+// It does not change a deferral that was set by hand, or by Tune without busy polling. It detects a
+// manual change only by the value, so setting Tune's own value again goes unnoticed. If all queues
+// share one deferral, that stays while another queue has a socket (see othersMayPoll).
 func (j *job) followLoop(queue int, polls bool) error {
 	undo, err := j.quietly().currentUndoLog()
 	if err != nil || undo == nil || j.DryRun {
