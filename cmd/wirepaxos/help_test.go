@@ -27,3 +27,16 @@ func TestHelpOfRolesBeginsWithTheNIC(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownHelpTopicIsAnError(t *testing.T) {
+	for topic, want := range map[string]string{
+		"steer":      "did you mean `wirepaxos help nic steer`?",
+		"nic pigeon": "`wirepaxos help nic` lists the commands",
+	} {
+		root := newRoot()
+		root.SetArgs(strings.Fields("help " + topic))
+		if err := root.Execute(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("help %s: %v", topic, err)
+		}
+	}
+}

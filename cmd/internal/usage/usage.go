@@ -26,6 +26,39 @@ func Complete(root *cobra.Command) {
 	makeDecimal(root)
 	root.PersistentPreRunE = readEnvironment
 	root.SetHelpFunc(showHelp)
+	root.InitDefaultHelpCmd()
+	for _, c := range root.Commands() {
+		if c.Name() == "help" {
+			c.Args = noSuchTopic
+		}
+	}
+}
+
+// noSuchTopic rejects the help of an unknown command. Cobra would show that of its parent.
+func noSuchTopic(help *cobra.Command, args []string) error {
+	parent, rest, _ := help.Root().Find(args)
+	if len(rest) == 0 || !parent.HasSubCommands() {
+		return nil
+	}
+	if named := helpCommandsOf(help.Root(), rest[0]); named != nil {
+		return fmt.Errorf("unknown help topic %q: did you mean %s?", strings.Join(args, " "),
+			strings.Join(named, " or "))
+	}
+	return noSuchCommand(parent, rest)
+}
+
+// helpCommandsOf returns the quoted help command of each command below c that has the given name.
+func helpCommandsOf(c *cobra.Command, name string) (all []string) {
+	for _, below := range c.Commands() {
+		if !below.IsAvailableCommand() {
+			continue
+		}
+		if below.Name() == name {
+			all = append(all, "`"+helpCommand(below)+"`")
+		}
+		all = append(all, helpCommandsOf(below, name)...)
+	}
+	return all
 }
 
 // Group lists the named subcommands under the next heading of the help.
