@@ -16,7 +16,7 @@ import (
 
 func addExperiment(flags *pflag.FlagSet, on *bool) {
 	flags.BoolVar(on, "experiment", false,
-		"a throwaway cluster in memory, without identities or a "+
+		"a throwaway cluster in memory, with a cluster id of its own and no identities or "+
 			"state directory; give it to all nodes, and restart them together for a new one")
 }
 

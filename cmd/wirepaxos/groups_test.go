@@ -353,7 +353,7 @@ func TestGroupsInCommands(t *testing.T) {
 	path := file(t, "cluster.toml", text)
 	status, told, _ := runProgram(t, "cluster", "check", path)
 	for _, want := range []string{"3 groups", "group 3: transport afxdp",
-		"endpoint 02:00:00:00:00:01/2", "ethertypes = [...]"} {
+		"endpoint 02:00:00:00:00:01 queue 2", "ethertypes = [...]", "run with --experiment"} {
 		if status != 0 || !strings.Contains(told, want) {
 			t.Errorf("status %d, %q is missing in:\n%s", status, want, told)
 		}

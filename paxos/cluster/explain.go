@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"wirepaxos/dataplane"
 )
@@ -54,6 +55,15 @@ func explainSteering(w io.Writer, f *File, e Endpoint) {
 	}
 }
 
+// describe names an endpoint. The key of one with a queue, "10.0.0.1/2", would look like a prefix.
+func (f *File) describe(e Endpoint) string {
+	address, queue, hasQueue := strings.Cut(e.Key, "/")
+	if f.Transport != TransportAFXDP || !hasQueue {
+		return e.Key
+	}
+	return address + " queue " + queue
+}
+
 // explainGroup prints the endpoints of a group, with the steering of those that need a rule.
 func explainGroup(w io.Writer, f *File, needsRule func(Endpoint) bool) {
 	fmt.Fprintf(w, "cluster %#016x group %d: transport %s, batch %s, storage %s\n", f.Cluster,
@@ -67,7 +77,7 @@ func explainGroup(w io.Writer, f *File, needsRule func(Endpoint) bool) {
 		if e.Core != dataplane.NoCore {
 			core = fmt.Sprintf(", core %d", e.Core)
 		}
-		fmt.Fprintf(w, "endpoint %s on host %s%s, one process:\n", e.Key, e.Host, core)
+		fmt.Fprintf(w, "endpoint %s on host %s%s, one process:\n", f.describe(e), e.Host, core)
 		for _, n := range e.Nodes {
 			fmt.Fprintf(w, "  node %d: %v\n", n.ID, n.Roles)
 		}
@@ -77,7 +87,7 @@ func explainGroup(w io.Writer, f *File, needsRule func(Endpoint) bool) {
 		for _, other := range ends {
 			if other.Key != e.Key && f.Transport != TransportUDP &&
 				SameHost(e, other) {
-				fmt.Fprintf(w, "  reaches %s through shared memory\n", other.Key)
+				fmt.Fprintf(w, "  reaches %s through shared memory\n", f.describe(other))
 			}
 		}
 	}
@@ -95,10 +105,15 @@ func explainIdentities(w io.Writer, f *File) {
 			"acceptor's machine before the first start, or `wirepaxos cluster convert` the file")
 		return
 	}
+	isMissing := false
 	for _, n := range f.Acceptors() {
 		if n.Identity == 0 && !n.Spare {
+			isMissing = true
 			fmt.Fprintf(w, "node %d has no identity and will not vote: run `wirepaxos acceptor init` on its "+
 				"machine, and write the line that it prints under the [[node]]\n", n.ID)
 		}
+	}
+	if isMissing && (f.Storage == StorageMemory || !f.NamesStorage()) {
+		fmt.Fprintln(w, "if all nodes run with --experiment, they need no identities, and do vote")
 	}
 }

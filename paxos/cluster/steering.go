@@ -77,15 +77,15 @@ func (s *Steering) Forwarding() string {
 	for _, e := range s.Endpoints[1:] {
 		others = append(others, fmt.Sprintf("%s (queue %d)", e.Name(), e.Queue))
 	}
-	cure := "give each a port = of its own"
+	cure := `set a different "port" for each node`
 	if s.UDPPort == 0 {
-		cure = `write link = "udp4", and give each an ip = and a port = of its own`
+		cure = `write link = "udp4", and set "ip" and a different "port" for each node`
 	}
 	first := s.Receiver()
 	return fmt.Sprintf("the NIC cannot tell the frames of %s (queue %d) from those of %s. So %[1]s "+
-		"receives all, and forwards them through shared memory; the other queues only send. For "+
-		"a queue that receives for each, %[4]s", first.Name(), first.Queue,
-		strings.Join(others, " and "), cure)
+		"receives all, and forwards them through shared memory; the other queues only send. To "+
+		"let each receive on its own queue, change the cluster file: %[4]s",
+		first.Name(), first.Queue, strings.Join(others, " and "), cure)
 }
 
 // Name names the nodes of the endpoint: "node 1,2".
