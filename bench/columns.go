@@ -212,7 +212,7 @@ func occasionalColumns(points []*Point, floor bool) (columns []column) {
 		median("trimmed MB", whole,
 			func(r *Run) float64 { return cmp.Or(r.Figures[TrimmedMB], math.NaN()) }))
 	add(func(r *Run) bool { return r.Behind > 0 },
-		median("behind", grouped, func(r *Run) float64 { return float64(r.Behind) }))
+		median("values behind", grouped, func(r *Run) float64 { return float64(r.Behind) }))
 	add(func(r *Run) bool { return r.StealPercent >= minStealPercent },
 		median("steal %", whole, steal))
 	return columns

@@ -147,8 +147,8 @@ func (s *Scenario) BesidePaper() []string {
 		decimals(u.latency().Median), u.First.Config.LoadText(), bound, grouped(u.rate().Median))
 	repeat := "These are the settings of that experiment: six hosts, and " + paperFlags + "."
 	if unlike := u.First.Config.unlikePaper(); unlike != nil {
-		repeat = fmt.Sprintf("Unlike that experiment, this one has %s. To repeat it, name six hosts "+
-			"and use %s, without a key.", strings.Join(unlike, " and "), paperFlags)
+		repeat = fmt.Sprintf("Unlike that experiment, this one has: %s. To repeat it, name six hosts "+
+			"and use %s, without a key.", strings.Join(unlike, "; "), paperFlags)
 	}
 	return []string{paperText, ours, repeat}
 }
@@ -164,7 +164,7 @@ func (c *Config) unlikePaper() (unlike []string) {
 	add(c.nodesText() != paperRoles, "replicas in place of separate roles")
 	add(c.ValueSize != paperValueSize, fmt.Sprint("values of ", c.ValueSize, " bytes"))
 	add(c.Outstanding > c.Clients, "several values in flight for each client")
-	add(c.RatePerS > 0, "an open loop")
+	add(c.RatePerS > 0, "a fixed offered rate (an open loop)")
 	add(c.Storage != string(cluster.StorageMemory), "a log on disk")
 	add(!slices.Contains([]string{"", loopsurvey.KeyNone}, c.Key), "a key")
 	return unlike

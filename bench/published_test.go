@@ -44,7 +44,7 @@ func TestResultStandsBesideThePaper(t *testing.T) {
 		hostsSweep(t, paper, 1000, 1000, 1000): {"52 µs", "170,000", "unbatched",
 			"30.0 µs with 1 client and up to 1,000", "These are the settings"},
 		hostsSweep(t, batched, 1000, 2000): {"≥ 2,000", "Not saturated: AF_XDP.", "at least 2,000",
-			"this one has batching. To repeat it", "--batch off"},
+			"this one has: batching. To repeat it", "--batch off"},
 	} {
 		text := strings.Join(strings.Fields(sc.OverviewText()), " ")
 		for _, want := range wants {

@@ -61,7 +61,7 @@ func (r *Report) Summary(w io.Writer) error {
 	case failure != nil:
 		failure = r.Conclude(&b) // in full
 	case len(r.Learners) == 0:
-		row(true, "check", "not made here: %s", strings.Join(r.Notes, "; "))
+		row(true, "check", "skipped: %s", strings.Join(r.Notes, "; "))
 	case len(r.Notes) > 0:
 		row(true, "check", "passed, with limits: %s", strings.Join(r.Notes, "; "))
 	default:

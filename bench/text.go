@@ -64,7 +64,7 @@ func (r *Report) Conclude(w io.Writer) error {
 		fmt.Fprintf(w, "hostile %v\n", r.Hostile)
 	}
 	if len(r.Learners) == 0 {
-		fmt.Fprintf(w, "check   not made here: %s\n", strings.Join(r.Notes, "; "))
+		fmt.Fprintf(w, "check   skipped: %s\n", strings.Join(r.Notes, "; "))
 	} else {
 		v := Verdict{Lost: r.Lost, Duplicated: r.Duplicated, Reordered: r.Reordered,
 			Equal: r.Equal, Problems: r.Problems, Notes: r.Notes}

@@ -242,9 +242,10 @@ func (s *Scenario) pauseRemarks() []string {
 		return nil
 	}
 	if len(s.Points) > 1 {
-		name += ", which had the most"
+		return []string{"The run with the most time in pauses: " + name + ". There, " +
+			worst.pausesText()}
 	}
-	return []string{name + ", pauses: " + worst.pausesText()}
+	return []string{name + " had pauses: " + worst.pausesText()}
 }
 
 // clientWarnings returns one warning for all runs in which the client itself stood still.

@@ -139,8 +139,8 @@ func (c *Config) floorLegend() string {
 func (m *measurement) noteLayout() {
 	first, last := m.hosts[0], m.hosts[len(m.hosts)-1]
 	if len(last.nodes) > 1 {
-		m.note("The leader has %s to itself, so all its frames cross the wire. A follower on %s "+
-			"answers the client, so a value crosses the wire twice, and not three times as with "+
-			"more hosts.", first.name, last.name)
+		m.note("Only the leader runs on host %s, so all its frames cross the wire. A follower on "+
+			"host %s answers the client, so a value crosses the wire twice, and not three times as "+
+			"with more hosts.", first.name, last.name)
 	}
 }

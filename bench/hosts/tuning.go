@@ -134,6 +134,15 @@ func (l *layer) tuneUDP(t *tuning) error {
 // with interrupts. With 0 idle cores would spin, and take time from a loop on their sibling.
 const maxWakeUs = 2
 
+// whileNeeded says for which set-ups a change is made. The set-ups of UDP change the NIC only for
+// busy polling, and a UDP socket may poll where an AF_XDP socket cannot.
+func (t *tuning) whileNeeded() string {
+	if t.AFXDP {
+		return ", only while a set-up needs it"
+	}
+	return ", only for UDP with busy polling"
+}
+
 // plan returns the changes that the measurement will make, and the findings that it expects.
 func (a *agent) plan(t *tuning) (changes, findings []string, err error) {
 	base := a.home.layer(baseLayer, a.need.Interface)
@@ -150,7 +159,7 @@ func (a *agent) plan(t *tuning) (changes, findings []string, err error) {
 			continue
 		}
 		if !slices.Contains(base.lines, line) {
-			line += ", only while a set-up needs it"
+			line += t.whileNeeded()
 		}
 		changes = appendNew(changes, line)
 	}

@@ -40,7 +40,8 @@ func (c *clients) awaitNodes() error {
 	}
 	if text := strings.Join(missing, ", "); text != c.awaited && progress != nil {
 		c.awaited = text
-		fmt.Fprintf(progress, "Waiting up to %v (--ready) for %s.\n", c.cfg.Load.Ready, text)
+		fmt.Fprintf(progress, "Waiting up to %g s (--ready) for %s.\n", c.cfg.Load.Ready.Seconds(),
+			text)
 	}
 	return nil
 }

@@ -400,8 +400,8 @@ func (h *Host) Report() (*bench.Report, error) {
 	}
 	r, err := ends.report()
 	if err == nil && unknown {
-		const note = "the learners are in other processes; compare them with `wirepaxos status`, " +
-			"each tells its count and hash"
+		const note = "the learners are in other processes. To check that they agree, run " +
+			"`wirepaxos status` on each: the number of delivered values and the hash must be equal"
 		for _, one := range append(r.Groups, r) { // unchecked does not count as failed
 			one.Problems, one.Equal, one.Notes = nil, true, []string{note}
 		}

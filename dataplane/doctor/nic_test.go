@@ -556,3 +556,15 @@ func gveWith(xdp nic.XDP, queues int) func(*machine, *Need) {
 		m.nic.Queues = nic.Queues{Rx: queues, Tx: queues, MaxRx: 4, MaxTx: 4, FromDriver: true}
 	}
 }
+
+// With --config, --interface adds no second line about steering.
+func TestSteeringHasOneLineForANode(t *testing.T) {
+	m, need := soundMachine(), cluster()
+	m.nic.Queues.Combined = 4
+	need.NICs = append(need.NICs, NIC{Interface: "eth1", Queue: NoQueue})
+	for _, l := range Examine(need, m.source(t)).Lines {
+		if strings.Contains(l.Text, "name the node with --config") {
+			t.Error(l)
+		}
+	}
+}

@@ -41,7 +41,11 @@ func (e *exam) steering(n *NIC, i *seen) {
 		return
 	}
 	if n.Queue == NoQueue {
-		e.green(what, fmt.Sprintf("%d queues; with --config this line is about a role's", queues))
+		isOfNode := func(o NIC) bool { return o.Interface == n.Interface && o.Queue != NoQueue }
+		if !slices.ContainsFunc(e.need.NICs, isOfNode) { // otherwise each node has a line
+			e.green(what, fmt.Sprintf("%d queues; to check that a node's frames reach its queue, "+
+				"name the node with --config and --id", queues))
+		}
 		return
 	}
 	if below := netdev.RunsBelow(i.Driver); below != "" {

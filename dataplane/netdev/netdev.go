@@ -193,7 +193,7 @@ var napiOf = func(index, queue int) (int, error) {
 	a, err := askQueue(index, queueTypeRx, queue)
 	id := int(number(a[queueNAPI]))
 	if err == nil && id == 0 {
-		err = errors.New("queue-get: the driver does not name the queue's NAPI instance")
+		err = errors.New("this driver offers no settings for a single queue (netlink queue-get)")
 	}
 	return id, err
 }

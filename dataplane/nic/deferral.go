@@ -139,7 +139,8 @@ func (j *job) deferralScope(t *Tuning) int {
 	}
 	queue := int(*t.queue())
 	if err := j.probeNAPI(); err != nil {
-		j.logf("the deferral applies to all queues, not only to queue %d: %v", queue, err)
+		j.logf("the deferral of interrupts applies to all queues, not only to queue %d: %v", queue,
+			err)
 		return netdev.AnyQueue
 	}
 	return queue

@@ -33,7 +33,8 @@ func (j *job) canPoll(t *Tuning, queues *uint32) bool {
 	}
 	obstacle := p.Obstacle()
 	if obstacle != nil {
-		j.logf("--busy-poll defers nothing, since a loop cannot poll: %v", obstacle)
+		j.logf("--busy-poll defers nothing, since a loop cannot poll an AF_XDP socket here: %v",
+			obstacle)
 	}
 	return obstacle == nil
 }

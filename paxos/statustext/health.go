@@ -147,7 +147,8 @@ func redundancy(h *control.ClusterHealth) string {
 	}
 	text += ": " + mayFailText(h.MayFail) + "."
 	if h.Scarce != "" {
-		text += fmt.Sprintf(" The voters could bear more, but too few %s run.", h.Scarce)
+		text += fmt.Sprintf(" The quorum would survive more failures, but too few %s run.",
+			h.Scarce)
 	}
 	return text
 }

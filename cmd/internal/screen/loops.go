@@ -2,6 +2,7 @@ package screen
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"wirepaxos/internal/portcap"
@@ -42,9 +43,23 @@ func (l *Loop) port() string {
 	case "afxdp":
 		return fmt.Sprint(l.Interface, " queue ", l.Queue)
 	case "mem":
-		return "shared memory"
+		return "shared memory" + l.ringPeer()
 	}
 	return l.Interface + " " + strings.ToUpper(l.Transport)
+}
+
+// ringPeer names the other end of a ring. A ring's name ends with the first node of each end.
+func (l *Loop) ringPeer() string {
+	var cluster, group uint64
+	var low, high paxos.NodeID
+	_, err := fmt.Sscanf(l.Interface, "wirepaxos-%x-%d-%d-%d", &cluster, &group, &low, &high)
+	switch {
+	case err != nil:
+		return ""
+	case slices.Contains(l.Nodes, low):
+		return fmt.Sprint(" to node ", high)
+	}
+	return fmt.Sprint(" to node ", low)
 }
 
 // fullness writes how full a ring is. One that is not empty shows at least 1%.

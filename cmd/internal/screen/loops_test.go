@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"wirepaxos/internal/portcap"
+	"wirepaxos/paxos"
 )
 
 func TestScreenShowsEachLoop(t *testing.T) {
@@ -22,5 +23,18 @@ func TestScreenShowsEachLoop(t *testing.T) {
 	const want = "1,5 eth1 queue 2 3 2500 3500 1% 0% 100% 25% "
 	if !strings.Contains(strings.Join(strings.Fields(screen.String()), " "), want) {
 		t.Errorf("%q is not in:\n%s", want, &screen)
+	}
+}
+
+func TestRingNamesItsPeer(t *testing.T) {
+	for name, want := range map[string]string{
+		"wirepaxos-a1fa630ccb72f5d1-1-1-4": "shared memory to node 1",
+		"wirepaxos-a1fa630ccb72f5d1-1-4-5": "shared memory to node 5",
+		"":                                 "shared memory",
+	} {
+		l := Loop{Nodes: []paxos.NodeID{4}, Transport: "mem", Interface: name}
+		if got := l.port(); got != want {
+			t.Errorf("%q: got %q, want %q", name, got, want)
+		}
 	}
 }
