@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -30,16 +31,16 @@ const smallestCgroup = 256 << 20
 
 // runInCgroup is server.Run for a process that shares its cgroup only with other replicas.
 func runInCgroup(ctx context.Context, o server.Options) error {
-	o.Spare = respectCgroup(ctx, o.MaxMemory, uint64(max(o.Sharers, 1)), o.Warn)
+	o.Gauge = respectCgroup(ctx, o.MaxMemory, uint64(max(o.Sharers, 1)), o.Warn)
 	return server.Run(ctx, o)
 }
 
 // respectCgroup sets Go's soft memory limit to what the cgroup has left until ctx ends, unless
 // GOMEMLIMIT is set. All replicas hold the same data, so the kernel would kill them together.
-// Without a cgroup's limit, the machine's memory takes its place. The result is for
-// server.Config.Spare.
+// Without a cgroup's limit, the machine's memory takes its place. With GOMEMLIMIT the result
+// is nil.
 func respectCgroup(ctx context.Context, maxMemory, sharers uint64,
-	warn func(string, ...any)) <-chan int64 {
+	warn func(string, ...any)) server.Gauge {
 	limit, err := cgroupLimit()
 	if err == nil {
 		warnOfLimit(limit, maxMemory, warn)
@@ -51,9 +52,23 @@ func respectCgroup(ctx context.Context, maxMemory, sharers uint64,
 		return nil
 	}
 	debug.SetMemoryLimit(readFootprint().softLimit(limit))
-	spare := make(chan int64, 1)
-	go followCgroup(ctx, limit, sharers, spare)
-	return spare
+	g := &gauge{spare: make(chan int64, 1)}
+	g.limit.Store(limit)
+	go followCgroup(ctx, g, sharers)
+	return g
+}
+
+// gauge implements server.Gauge.
+type gauge struct {
+	limit atomic.Uint64
+	spare chan int64
+}
+
+func (g *gauge) Spare() <-chan int64 { return g.spare }
+
+func (g *gauge) Lacks(bytes int) int64 {
+	aim := int64(g.limit.Load() / 100 * residentPercent)
+	return readFootprint().neededResident() + int64(bytes) - aim
 }
 
 func warnOfLimit(limit, maxMemory uint64, warn func(string, ...any)) {
@@ -70,7 +85,7 @@ func warnOfLimit(limit, maxMemory uint64, warn func(string, ...any)) {
 }
 
 // followCgroup adjusts the soft limit to the cgroup's limit and to the footprint, until ctx ends.
-func followCgroup(ctx context.Context, limit, sharers uint64, spare chan<- int64) {
+func followCgroup(ctx context.Context, g *gauge, sharers uint64) {
 	var collections uint64
 	resizes := time.Tick(cgroupInterval)
 	for pause := minSampleInterval; ; {
@@ -79,14 +94,14 @@ func followCgroup(ctx context.Context, limit, sharers uint64, spare chan<- int64
 			return
 		case <-resizes:
 			if resized, err := cgroupLimit(); err == nil {
-				limit = resized / sharers
+				g.limit.Store(resized / sharers)
 			}
 		case <-time.After(pause):
 		}
-		f := readFootprint()
-		if f.collections != collections && len(spare) == 0 { // only a collection measures the heap
+		f, limit := readFootprint(), g.limit.Load()
+		if f.collections != collections && len(g.spare) == 0 { // only those measure the heap
 			collections = f.collections
-			spare <- f.spare(limit)
+			g.spare <- f.spare(limit)
 		}
 		soft := f.softLimit(limit)
 		change := soft - debug.SetMemoryLimit(-1)

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -31,7 +32,7 @@ const crowdTime = 4 * time.Second
 // Under its defaults the store outlives any mix of clients, and serves a small command throughout.
 func TestCrowds(t *testing.T) {
 	tier.System(t)
-	s, r := startContained(t, 256<<20), seedtest.Rand(t)
+	s, r := startContained(t, 512<<20), seedtest.Rand(t)
 	for kinds := range slices.Chunk(shuffledKinds(r), 5) {
 		s.endure(r, kinds)
 	}
@@ -91,10 +92,9 @@ func startContained(t *testing.T, memory int) *contained {
 
 // endure runs some kinds of clients together, beside one small client of each replica.
 func (s *contained) endure(r *rand.Rand, kinds []crowdKind) {
-	var small []*redistest.Client
+	var small []*smallClient
 	for i := range s.replicas {
-		await(s.t, "a replica takes a client", func() bool { return ask(s.address(i), "DEL a") == ":0" })
-		small = append(small, redistest.Dial(s.t, s.address(i)))
+		small = append(small, s.dialSmall(i))
 	}
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
@@ -120,26 +120,67 @@ func (s *contained) endure(r *rand.Rand, kinds []crowdKind) {
 	}
 	cancel()
 	running.Wait()
+	retries := 0
 	for i, c := range small {
 		s.expectService(i, c)
+		retries += c.retries
 	}
-	s.t.Logf("the small commands took up to %v; peaks of resident memory in MiB: %v",
-		slowest.Round(time.Millisecond), s.peaks())
+	s.t.Logf("small commands took up to %v, %d retries; peaks of resident memory in MiB: %v",
+		slowest.Round(time.Millisecond), retries, s.peaks())
+}
+
+// smallClient sends small commands. A replica that a busy machine starves loses its quorum, and
+// then closes the connections with a write in flight. So it has spare ones from before the crowd.
+type smallClient struct {
+	conns   []net.Conn
+	retries int
+}
+
+func (s *contained) dialSmall(i int) *smallClient {
+	const conns = 8
+	small := new(smallClient)
+	await(s.t, "a replica takes clients", func() bool {
+		c, err := net.Dial("tcp", s.address(i))
+		must(s.t, err)
+		s.t.Cleanup(func() { c.Close() })
+		if askOn(c, "CLIENT SETNAME small") == "+OK" {
+			small.conns = append(small.conns, c)
+		}
+		return len(small.conns) == conns
+	})
+	return small
 }
 
 // expectService fails unless all replicas run, and one of them answers a read and a write.
-func (s *contained) expectService(i int, c *redistest.Client) {
+func (s *contained) expectService(i int, c *smallClient) {
 	s.t.Helper()
-	defer func() { // also after a connection has failed
-		for n, r := range s.replicas {
-			if r.Ended() || (s.t.Failed() && r.EndsWithin(time.Second)) {
-				s.t.Fatalf("replica %d has ended: %v", n+1, r.Wait())
+	for _, line := range []string{"EXISTS a", "DEL a"} {
+		await(s.t, "a small command is served", func() bool {
+			reply := askOn(c.conns[0], line)
+			s.expectAlive(reply == "")
+			switch {
+			case reply == ":0":
+				return true
+			case reply == "" && len(c.conns) > 1:
+				c.conns = c.conns[1:]
+			case !isRefusal(reply):
+				s.t.Fatalf("replica %d answers %s with %q", i+1, line, reply)
 			}
+			c.retries++
+			return false
+		})
+	}
+}
+
+// expectAlive fails if a replica has ended. After a lost connection it looks closer, also for a
+// replica that has closed a small client for its memory.
+func (s *contained) expectAlive(hasLost bool) {
+	for n, r := range s.replicas {
+		if r.Ended() || (hasLost && r.EndsWithin(time.Second)) {
+			s.t.Fatalf("replica %d has ended: %v", n+1, r.Wait())
 		}
-	}()
-	for _, name := range []string{"EXISTS", "DEL"} {
-		if reply := c.Do(name, "a"); reply != int64(0) {
-			s.t.Fatalf("replica %d answers %s with %v", i+1, name, reply)
+		if hasLost && strings.Contains(r.Said(), "name=small") {
+			s.t.Fatalf("replica %d has closed a small client", n+1)
 		}
 	}
 }

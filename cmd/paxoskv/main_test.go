@@ -98,6 +98,11 @@ func ask(address, line string) string {
 		return ""
 	}
 	defer c.Close()
+	return askOn(c, line)
+}
+
+// askOn returns the reply to a command, or "".
+func askOn(c net.Conn, line string) string {
 	_ = c.SetDeadline(time.Now().Add(testTimeout))
 	fmt.Fprint(c, line+"\r\n")
 	reply, _, _ := kvtest.ReadReply(bufio.NewReader(c))

@@ -32,36 +32,27 @@ func (p *Pacer) Allocate(n int) {
 
 func (p *Pacer) makeRoom(n int) {
 	p.bytes = 0
-	h := readHeap()
-	// If the live heap alone exceeds the limit, collections must not take all the time.
-	isDue := h.allocated-p.collectedAt >= h.live/16 || uint64(n) >= h.live/16
-	if !isDue || h.fits(n) {
-		return
-	}
-	p.collectedAt = h.allocated
-	runtime.GC()
-	if relieve := relief.Load(); relieve != nil && !readHeap().fits(n) && (*relieve)() {
-		runtime.GC()
-	}
-}
-
-// heap has Go's memory limit and its use, in bytes.
-type heap struct{ limit, inUse, live, allocated uint64 }
-
-func readHeap() heap {
 	m := sys.Metrics("/gc/gomemlimit:bytes", "/memory/classes/total:bytes",
 		"/memory/classes/heap/released:bytes", "/memory/classes/heap/free:bytes",
 		"/gc/heap/live:bytes", "/gc/heap/allocs:bytes")
-	return heap{limit: m[0], inUse: m[1] - m[2] - m[3], live: m[4], allocated: m[5]}
+	limit, inUse := m[0], m[1]-m[2]-m[3]
+	live, allocated := m[4], m[5]
+	// If the live heap alone exceeds the limit, collections must not take all the time.
+	isDue := allocated+uint64(n)-p.collectedAt >= live/16
+	if isDue && inUse+uint64(max(n, interval)) > limit {
+		p.collectedAt = allocated
+		runtime.GC()
+		if relieve := relief.Load(); relieve != nil {
+			(*relieve)(max(n, interval))
+		}
+	}
 }
 
-func (h heap) fits(n int) bool { return h.inUse+uint64(max(n, interval)) <= h.limit }
+var relief atomic.Pointer[func(int)]
 
-var relief atomic.Pointer[func() bool]
-
-// OnShortage names a function for the case that an allocation does not fit even after a collection,
-// until stop is called. It reports whether it has let go of any memory.
-func OnShortage(relieve func() bool) (stop func()) {
+// OnShortage names a function that follows each forced collection, until stop is called. It may
+// free more memory for an allocation of so many bytes.
+func OnShortage(relieve func(bytes int)) (stop func()) {
 	relief.Store(&relieve)
 	return func() { relief.CompareAndSwap(&relieve, nil) }
 }

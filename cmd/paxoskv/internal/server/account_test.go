@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"wirepaxos/cmd/paxoskv/internal/store"
@@ -122,4 +123,25 @@ func TestConnectionsFitTheMemory(t *testing.T) {
 	if got := s.maxClientsWith(&s.endpoint, files); got != 10_000 {
 		t.Errorf("maxclients was set, and is %d", got)
 	}
+}
+
+// shortGauge lacks the memory that the clients of a server hold as output.
+type shortGauge struct{ of *atomic.Pointer[Server] }
+
+func (shortGauge) Spare() <-chan int64 { return nil }
+func (g shortGauge) Lacks(int) int64   { return g.of.Load().buffers.output.Load() }
+
+func TestShortageClosesLargeClientsBelowTheLimit(t *testing.T) {
+	var first atomic.Pointer[Server]
+	all := start(t, func(c *Config) { c.Gauge = shortGauge{&first} })
+	s, small := all.servers[0], all.dial(0)
+	first.Store(s)
+	small.expect("SETRANGE mb 1048575 x => :1048576")
+	all.dialAt(all.listen(0, plain), nil).sendAll(gets(3))
+	all.await(func() bool { return s.buffers.output.Load() > 1<<20 })
+	s.relieve(1)
+	if n := s.stats.evicted[overTotal].Load(); n != 1 {
+		t.Errorf("%d clients were closed", n)
+	}
+	small.expect("PING => +PONG")
 }

@@ -124,41 +124,31 @@ func (s *Server) shed() {
 	if !b.isOver() {
 		return
 	}
-	limit, sizes := b.limit.Load(), map[*conn]int{}
-	all := slices.DeleteFunc(s.allClients(), func(c *conn) bool {
-		output := c.outbox.backlog().size()
-		c.info.mu.Lock()
-		defer c.info.mu.Unlock()
-		sizes[c] = c.info.held + output
-		return c.info.noEvict || sizes[c] <= defaultBuffer // an operator can still connect
-	})
-	slices.SortFunc(all, func(a, b *conn) int { return sizes[b] - sizes[a] })
-	for _, c := range all {
-		if b.total() <= limit-limit/16 {
-			return
-		}
-		c.evict(eviction{overTotal, sizes[c], limit})
-	}
+	limit := b.limit.Load()
+	s.closeLargest(limit-limit/16, defaultBuffer) // an operator can still connect
 	if b.isOver() {
 		b.futile.Store(b.total() + limit/16)
 	}
 }
 
-// relieve makes room for an allocation that cannot wait or fail, such as one of a log entry. It
-// reports whether it has closed clients. The account recovers with the next measurement.
-func (s *Server) relieve() bool {
-	if s.Spare == nil {
-		return false
+// closeLargest closes clients until the total is down to a goal. It spares those of up to a size.
+// The caller holds buffers.changing.
+func (s *Server) closeLargest(goal int64, spared int) {
+	b, sizes := &s.buffers, map[*conn]int{}
+	all := slices.DeleteFunc(s.allClients(), func(c *conn) bool {
+		output := c.outbox.backlog().size()
+		c.info.mu.Lock()
+		defer c.info.mu.Unlock()
+		sizes[c] = c.info.held + output
+		return c.info.noEvict || sizes[c] <= spared
+	})
+	slices.SortFunc(all, func(a, b *conn) int { return sizes[b] - sizes[a] })
+	for _, c := range all {
+		if b.total() <= goal {
+			return
+		}
+		c.evict(eviction{overTotal, sizes[c], b.limit.Load()})
 	}
-	b := &s.buffers
-	before := b.total()
-	b.afford(-before)
-	s.fitBuffers()
-	if !b.isOver() {
-		return false
-	}
-	s.shed()
-	return b.total() < before
 }
 
 // Reasons for an eviction.
@@ -231,7 +221,7 @@ func (s *Server) watchClients() {
 		case <-s.ended.Done():
 			return
 		case <-b.exceeded:
-		case spare := <-s.Spare:
+		case spare := <-s.spare():
 			b.afford(spare)
 			s.fitBuffers()
 		case <-ticks:

@@ -31,7 +31,7 @@ type Options struct {
 	PasswordFile     string // "": clients need no password, and have to be on this machine
 	Cert, Key        string // files for TLS; "": none
 	MaxMemory        uint64 // see Config, also for the next three
-	Spare            <-chan int64
+	Gauge            Gauge
 	Sharers          int
 	Primary          string
 	Version          string
@@ -50,7 +50,7 @@ type Options struct {
 // exit then: its files are safe at any time.
 func Run(ctx context.Context, o Options) error {
 	c := Config{Node: o.Node, Quorum: len(o.File.FirstAcceptors())/2 + 1, MaxMemory: o.MaxMemory,
-		Sharers: o.Sharers, Spare: o.Spare,
+		Sharers: o.Sharers, Gauge: o.Gauge,
 		Primary: o.Primary, TLS: o.Cert != "", Version: o.Version,
 		Warn: o.Warn, Durable: o.File.Storage == cluster.StorageWAL,
 		firstLimits: o.limits, info: o.Info}

@@ -18,16 +18,16 @@ import (
 
 // Config says how a server treats its clients.
 type Config struct {
-	Node      uint16       // of the replica
-	Quorum    int          // size of a majority, until the replica knows the membership
-	Password  string       // "": clients need none
-	MaxMemory uint64       // bytes above which writes may get OOM, or AutoMemory; 0: no limit
-	Sharers   int          // replicas that share the memory of the machine or cgroup; 0 counts as 1
-	Spare     <-chan int64 // gets the memory that the process has to spare after each collection
-	Primary   string       // the master name that clients ask a Sentinel for
-	Address   string       // advertised host:port; an empty host means any local address
-	TLS       bool         // clients connect with TLS
-	Durable   bool         // the log is on disks
+	Node      uint16 // of the replica
+	Quorum    int    // size of a majority, until the replica knows the membership
+	Password  string // "": clients need none
+	MaxMemory uint64 // bytes above which writes may get OOM, or AutoMemory; 0: no limit
+	Sharers   int    // replicas that share the memory of the machine or cgroup; 0 counts as 1
+	Gauge     Gauge  // nil: the memory of the process is not measured
+	Primary   string // the master name that clients ask a Sentinel for
+	Address   string // advertised host:port; an empty host means any local address
+	TLS       bool   // clients connect with TLS
+	Durable   bool   // the log is on disks
 	Version   string
 	Warn      func(format string, args ...any)
 
