@@ -169,7 +169,7 @@ func TestNICTune(t *testing.T) {
 	}
 	succeed(t, []string{"no setting was changed"}, "nic", "restore", a)
 	wantStatus, want := 2, "its driver has no"
-	if l := list(t, b); l.Queues.Usable() == 1 {
+	if l := list(t, b); l.Queues.Combined == 1 {
 		wantStatus, want = 0, "no steering is needed"
 	}
 	for _, args := range [][]string{{"--ethertype", "0x88B5", "--queue", "0"},
