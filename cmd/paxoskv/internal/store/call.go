@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/internal/feature"
+	"wirepaxos/cmd/paxoskv/internal/garbage"
 )
 
 // call is the execution context of a command. It lives as long as its request.
@@ -19,6 +20,8 @@ type call struct {
 	client   uint64 // Request.Client, if there is an Observer
 	random   *rand.Rand
 	meter
+	pacer garbage.Pacer // it outlasts the request, since many small ones add up too
+
 	needs      int  // see ReadWithin
 	unfinished bool // see Unfinished
 	wasted     bool // a limit has stopped a command that had taken much memory: see free
@@ -55,7 +58,7 @@ type place struct {
 
 func (c *call) begin(s *dataset, position uint64) {
 	*c = call{dataset: s, database: s.request.Database, position: position, changed: c.changed[:0],
-		receivers: c.receivers[:0]}
+		receivers: c.receivers[:0], pacer: c.pacer}
 	s.scripts.paid.renew()
 	s.fitBudget()
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"wirepaxos/cmd/paxoskv/internal/feature"
-	"wirepaxos/cmd/paxoskv/internal/garbage"
 	"wirepaxos/paxos/replica"
 )
 
@@ -89,7 +88,6 @@ type dataset struct {
 	nested     nestedTransaction // of the current burst
 	views      [4]view           // for the current command
 	undo       undo
-	pacer      garbage.Pacer
 	readLimit  int    // see ReadWithin; 0: none
 	warmed     uint64 // sink for keyTable.warm
 	recordings uint64 // see undo.number; not replicated
