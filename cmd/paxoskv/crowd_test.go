@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 
 	"wirepaxos/internal/redistest"
 	"wirepaxos/internal/seedtest"
+	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
 )
 
@@ -30,14 +32,7 @@ var (
 const crowdTime = 4 * time.Second
 
 // Under its defaults the store outlives any mix of clients, and serves a small command throughout.
-func TestCrowds(t *testing.T) {
-	tier.System(t)
-	s, r := startContained(t, 512<<20), seedtest.Rand(t)
-	for kinds := range slices.Chunk(shuffledKinds(r), 5) {
-		s.endure(r, kinds)
-	}
-}
-
+// The crowds take all cores of a small machine, so this is no test to run beside others.
 func TestLongCrowds(t *testing.T) {
 	tier.Long(t)
 	r := seedtest.Rand(t)
@@ -67,13 +62,13 @@ func startContained(t *testing.T, memory int) *contained {
 		p.homes[i] = newContainer(t, memory)
 		p.programs[i] = *crowdProgram
 	}
-	found := command("local", "--port", fmt.Sprint(p.port), "--state-dir", p.state, "--background")
-	stop := command("local", "--state-dir", p.state, "--stop")
-	if *crowdProgram != "" {
-		found.Path, stop.Path = *crowdProgram, *crowdProgram
+	found := command("local", "--port", fmt.Sprint(p.port), "--state-dir", p.state)
+	found.Path = cmp.Or(*crowdProgram, found.Path)
+	local := systemtest.Start(t, found)
+	if !local.Prints("Ctrl-C") {
+		t.Fatal("paxoskv local has ended")
 	}
-	must(t, found.Run())
-	must(t, stop.Run())
+	must(t, local.Stop())
 	p.run(0, 1, 2)
 
 	c, left := redistest.Dial(t, p.address(0)), memory/3/4*3

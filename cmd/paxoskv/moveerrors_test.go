@@ -92,7 +92,7 @@ func TestBadFiles(t *testing.T) {
 	importing(t, writeFile(t, "a", halfDone), address, "--flush", "--skip").succeeds("has 1 key ",
 		"is cut off")
 	importing(t, writeFile(t, "a", appendOnly("SET a x", "INCR a")), address, "--flush").fails(
-		`the store refuses INCR of key "a": ERR value is not an integer`, "the store has only a part")
+		`the store refuses INCR of key "a": ERR value is not an integer`, untouched)
 	expired := "REDIS0004\xfc\x01\x00\x00\x00\x00\x00\x00\x00\x00\x01a\x01b\xff"
 	importing(t, writeFile(t, "a", expired), address, "--flush").succeeds("has 0 keys",
 		"without 1 that had expired")

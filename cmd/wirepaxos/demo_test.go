@@ -333,7 +333,7 @@ func TestDemoInterrupted(t *testing.T) {
 			}
 			p := begin(t, "demo", "--transport", transport, "--duration", "600s", "--layout",
 				"process-per-role", "--rate", "500")
-			p.shows("client with")
+			p.shows("An open loop of")
 			if after == inFullSwing {
 				p.shows(" values/s ")
 			}

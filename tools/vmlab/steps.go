@@ -80,7 +80,7 @@ func allSteps() []script.Step {
 		nicStep(wire, "plain",
 			"a NIC without zero-copy: refused with what is missing, or copy and told so",
 			"TestPlainNIC", plain),
-		nicStep(hub, "mtu", "the MTU that an error advises has zero-copy", "TestAdvisedMTU"),
+		nicStep(hub, "mtu", "the advised MTU has zero-copy", "TestAdvisedMTU"),
 		nicStep(hub, "reopen", "a queue comes back after its socket is closed, in both modes",
 			"TestReopen"),
 		nicStep(hub, "life",
