@@ -93,6 +93,7 @@ func (c *conn) checkInput() bool {
 	if unread, limit := c.in.unread(), c.server.limits.Load().query; int64(unread) > limit {
 		c.evict(eviction{overQuery, unread, limit})
 	}
+	c.server.shed() // busy connections can keep watchClients from running for a long time
 	return c.evicted.Load() == nil
 }
 
