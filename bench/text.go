@@ -97,7 +97,8 @@ func (r *Report) conditions(b *strings.Builder) {
 	if r.Link != "" {
 		transport += " over " + r.Link
 	}
-	list(b, transportText(transport, r.usedSharedMemory()), named("layout", r.Layout), named("batch", r.Batch),
+	list(b, transportText(transport, r.usedSharedMemory()),
+		named("layout", r.Layout), named("batch", r.Batch),
 		named("multicast", r.Multicast), named("idle", r.Idle))
 	if r.Transport != "relay" { // a relay's clients do not know the cluster's layout
 		list(b, count(r.Acceptors, "acceptor"), count(r.Proposers, "proposer"),

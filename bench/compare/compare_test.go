@@ -190,7 +190,8 @@ func TestRatesWithinALimitAreCompared(t *testing.T) {
 		return s
 	}
 	got := text(t, Suites(sweep(1000, 1100), sweep(2200, 2300)))
-	if !strings.Contains(got, "highest rate with p99 ≤ 100µs") || !strings.Contains(got, "better, by") {
+	if !strings.Contains(got, "highest rate with p99 ≤ 100µs") ||
+		!strings.Contains(got, "better, by") {
 		t.Errorf("the comparison is\n%s", got)
 	}
 }

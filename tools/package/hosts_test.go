@@ -47,7 +47,8 @@ func TestHostsWithOneCommand(t *testing.T) {
 	h.isClean()
 	h.printed(out, `(?s)gro_flush_timeout: 50000 -> 0.*Round 1 of 2: AF_XDP with interrupts`+
 		`.*Round 1 of 2: UDP.*Round 1 of 2: floor.*Round 2 of 2: AF_XDP with interrupts`,
-		"a, b share one machine", "b: replica 2 . replica 3 . client 4", `has the lowest latency, \d+ % below`, "give the node --transport")
+		"a, b share one machine", "b: replica 2 . replica 3 . client 4",
+		`has the lowest latency, \d+ % below`, "give the node --transport")
 	sc := h.sweep("measured")
 	setups := 6
 	for name, count := range map[string]int{"AF_XDP": 2, "UDP": 1} { // the floor polls with AF_XDP
@@ -76,7 +77,8 @@ func TestHostsWithOneCommand(t *testing.T) {
 	h.printed(h.sh(h.desk, "cat measured/report/plots/sweep-curve.svg"),
 		">AF_XDP with interrupts: from", ">UDP: from", ">floor: from",
 		"bit/s, MTU 1500, AF_XDP in copy mode")
-	h.printed(h.sh(h.desk, "cat measured/report/index.html"), "170,000", "<td>replica 2 &#43; replica 3",
+	h.printed(h.sh(h.desk, "cat measured/report/index.html"), "170,000",
+		"<td>replica 2 &#43; replica 3",
 		"<li>all hosts: wp0 mode: ", "<li>all hosts: wp0: the driver has no setting coalesce")
 	h.printed(h.sh(h.desk, "cd measured/runs/UDP-round-2; cat a.log cluster.toml b-nic.txt"),
 		"proposer 1: leads by ballot", `transport += "udp"`, "wp0 txqueuelen")

@@ -50,7 +50,6 @@ func (s *Server) initClock() {
 	c.heard = make(chan struct{}, 1)
 	c.debt.wake = make(chan struct{}, 1)
 	c.voters = func() []replica.VoterClock { return s.replica.VoterClocks() }
-	c.suspensions.total = suspendedFor
 	c.suspensions.seen.Store(int64(suspendedFor()))
 }
 

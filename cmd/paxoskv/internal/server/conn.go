@@ -319,8 +319,11 @@ func (c *conn) dropWaiting(n int) {
 
 // complete fills in a request's per-connection settings and timestamp.
 func (c *conn) complete(r *store.Request, now time.Time) {
-	r.Protocol, r.Database, r.MaxMemory = c.out.Protocol, c.database, c.server.defaultMaxMemory()
-	r.Wall, r.Edition = c.server.wallTime(now), c.server.knownEdition()
+	r.Protocol = c.out.Protocol
+	r.Database = c.database
+	r.MaxMemory = c.server.defaultMaxMemory()
+	r.Wall = c.server.wallTime(now)
+	r.Edition = c.server.knownEdition()
 }
 
 // maxReplyBytes is the size of a transaction's replies beyond which its server commands fail.

@@ -61,9 +61,8 @@ func (s *Server) awaitCatchUp(ctx context.Context) error {
 // suspensions tells a suspension of the machine from a step of its wall clock. Both move the wall
 // clock against the monotonic one, which the log's clock follows. Only a suspension is an outage.
 type suspensions struct {
-	total func() time.Duration // suspendedFor, except in tests
-	lead  atomic.Int64         // of the wall clock over the monotonic one, at the last look
-	seen  atomic.Int64         // total at that look
+	lead atomic.Int64 // of the wall clock over the monotonic one, at the last look
+	seen atomic.Int64 // suspendedFor at that look
 }
 
 // suspendedFor returns for how long the machine has been suspended since it booted.
@@ -79,7 +78,7 @@ func (s *suspensions) check(lead time.Duration, d *debt) {
 	if (lead - time.Duration(s.lead.Load())).Abs() <= clockTolerance {
 		return
 	}
-	total := s.total()
+	total := suspendedFor()
 	if total-time.Duration(s.seen.Load()) > clockTolerance/2 {
 		d.incur()
 	}

@@ -138,7 +138,9 @@ func (in *input) parse(b []byte, collect bool) (whole bool, err error) {
 		if size == 0 || n > maxDroppedArgs || n > maxArgsNoAuth && !in.authenticated {
 			return false, in.lengthError(b, "multibulk")
 		}
-		in.checked, in.missing, in.declared = size, n, 0
+		in.checked = size
+		in.missing = n
+		in.declared = 0
 		in.maxSize = maxFrame
 		if in.maxMemory != nil {
 			in.maxSize = maxCommandSize(in.maxMemory.Load(), n)

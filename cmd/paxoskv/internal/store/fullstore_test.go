@@ -32,7 +32,8 @@ func TestFullStoreListsItsKeys(t *testing.T) {
 func TestTransactionFreesAFullStore(t *testing.T) {
 	tier.OneGoroutine(t)
 	c := filledBy(t, "redis.call('zadd', 'history', i, i)")
-	if got := c.request(transaction("ZREMRANGEBYRANK history 0 -1001")); c.do("ZCARD history") != ":1000" {
+	got := c.request(transaction("ZREMRANGEBYRANK history 0 -1001"))
+	if c.do("ZCARD history") != ":1000" {
 		t.Errorf("EXEC: %s", got)
 	}
 }

@@ -93,7 +93,9 @@ func (s *dataset) decode(data []byte) error {
 	s.argsUsed, s.decoded = 0, nil
 	d := decoder{data: data}
 	flags := d.number()
-	r.Protocol, r.Atomic, r.Waited = int(flags>>2&3), flags&1 != 0, flags&2 != 0
+	r.Atomic = flags&1 != 0
+	r.Waited = flags&2 != 0
+	r.Protocol = int(flags >> 2 & 3)
 	r.Edition = flags >> 4
 	r.Database = d.database()
 	r.Wall = time.Duration(d.number()) * time.Millisecond
