@@ -1,5 +1,11 @@
 package call
 
+import (
+	"cmp"
+
+	"wirepaxos/paxos"
+)
+
 // A timeout only guesses at a loss: the answer may wait for a disk or a core. If every copy of a
 // repeated command gets its answer, nothing was lost, and the caller takes back what the timeout
 // has cost it, as TCP does (RFC 3708). PROTOCOL.md, Q36.
@@ -13,9 +19,13 @@ type undo struct {
 	lengths lengths
 	offload offload
 
-	peer      int // was to answer the first copy; -1: another one has answered before it
-	suspicion suspicion
-	answered  bool
+	peer       int // was to answer the first copy
+	suspicion  suspicion
+	answeredAt paxos.Time // the first answer; 0: there was none
+
+	// wasTimely says that peer has answered first, or nearly so. A stall of the whole cluster ends
+	// for all copies at once, and then their order is chance.
+	wasTimely bool
 }
 
 // prepareUndo is called at a timeout, before that changes anything.
@@ -48,10 +58,10 @@ func (l *lane) countForUndo(a *Answer, peer int) {
 	if !beginsOutcome {
 		return
 	}
-	if !u.answered && peer != u.peer {
-		u.peer = -1
+	u.answeredAt = cmp.Or(u.answeredAt, c.now)
+	if peer == u.peer {
+		u.wasTimely = u.wasTimely || c.now-u.answeredAt <= nearNs
 	}
-	u.answered = true
 	u.owed--
 	if u.owed > 0 {
 		return
@@ -60,7 +70,7 @@ func (l *lane) countForUndo(a *Answer, peer int) {
 	c.lengths = u.lengths
 	u.offload.on = c.offload.on
 	c.offload = u.offload
-	if u.peer >= 0 {
+	if u.wasTimely {
 		c.peers[u.peer].suspicion = u.suspicion
 		c.choose()
 	}

@@ -3,6 +3,8 @@ package call
 import (
 	"slices"
 	"testing"
+
+	"wirepaxos/paxos"
 )
 
 // stall holds all packets back for some timeouts, and then lets them arrive in order. It drops
@@ -58,17 +60,32 @@ func TestLossIsNotUndone(t *testing.T) {
 	}
 }
 
-func TestSlowerReplicaStaysAvoided(t *testing.T) {
-	r, c := newLongRig(t, true)
+// answerLate lets another replica answer a command first, and the one that was to answer it some
+// time later. It returns that one.
+func (r *rig) answerLate(t *testing.T, c *Caller, by paxos.Time) (late int) {
 	r.run(probeNs / 2 / stepNs)
-	slow := c.replyPeer
+	late = c.replyPeer
 	call := r.start(c, "late")
 	r.run(2)
-	late := r.flying
+	answer := r.flying
 	r.flying = nil
 	r.check(t, call)
-	r.flying = append(r.flying, late...)
+	r.run(int(by / stepNs))
+	r.flying = append(r.flying, answer...)
 	r.run(10)
+	return late
+}
+
+func TestReplicaThatIsBarelySecondIsNotAvoided(t *testing.T) {
+	r, c := newLongRig(t, true)
+	if second := r.answerLate(t, c, nearNs/4); c.replyPeer != second {
+		t.Errorf("replica %d answers in place of %d", c.replyPeer, second)
+	}
+}
+
+func TestSlowerReplicaStaysAvoided(t *testing.T) {
+	r, c := newLongRig(t, true)
+	slow := r.answerLate(t, c, nearNs)
 	if c.lengths.isLossy(r.now) || c.replyPeer == slow {
 		t.Errorf("the caller has %+v, and replica %d answers", c.lengths, c.replyPeer)
 	}
