@@ -11,6 +11,7 @@ type lease struct {
 	nodes  []paxos.NodeID
 	at     int // index of the one in use
 	length paxos.Time
+	left   paxos.NodeSet // learners that were given up, and may still reply
 
 	registered  bool       // it has answered the last Hi
 	unanswering int        // learners that were given up since one answered
@@ -34,6 +35,7 @@ func (l *lease) use(now paxos.Time, at int) {
 func (l *lease) relist(nodes []paxos.NodeID) bool {
 	at := slices.Index(nodes, l.node())
 	l.nodes, l.at = nodes, max(0, at)
+	l.left = 0 // it may have former members
 	return at >= 0
 }
 

@@ -187,3 +187,23 @@ func TestTrouble(t *testing.T) {
 		t.Errorf("trouble %q, which is over", got)
 	}
 }
+
+func TestReturnToTheFirstLearnerEndsTheOtherLease(t *testing.T) {
+	for _, tried := range [][]paxos.NodeID{{learnerB}, {learnerB, learnerA}} {
+		r := newRig(t, nil)
+		r.step("one")
+		for _, learner := range tried {
+			for r.c.Learner() != learner {
+				r.after(250e3)
+			}
+		}
+		r.step()
+		r.c.UseFirstLearner()
+		sent := r.sent(wire.KindHi)
+		if !slices.ContainsFunc(sent, func(m paxos.Message) bool {
+			return m.To == learnerB && m.Flags&wire.FlagLast != 0
+		}) {
+			t.Errorf("after %v the other learner goes on replying: %+v", tried, sent)
+		}
+	}
+}

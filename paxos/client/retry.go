@@ -174,6 +174,7 @@ func (c *Client) watchLearner() {
 
 // giveUpLearner replaces the learner in use, whose replies may have been lost.
 func (c *Client) giveUpLearner(next int) {
+	c.lease.left |= paxos.SetOf(c.Learner())
 	c.useLearner(next % len(c.lease.nodes))
 	c.route.guessed = true
 	c.lease.unanswering++
@@ -187,11 +188,16 @@ func (c *Client) useLearner(place int) {
 }
 
 // UseFirstLearner returns to the first of Config.Learners. Call it when that learner is known to
-// deliver again.
+// deliver again. The others would reply to each value for the rest of their leases, so it cuts
+// those short.
 func (c *Client) UseFirstLearner() {
 	if c.lease.at != 0 {
 		c.giveUpLearner(0)
 	}
+	for rest := c.lease.left &^ paxos.SetOf(c.Learner()); rest != 0; rest &= rest - 1 {
+		c.registerBriefly(rest.Least())
+	}
+	c.lease.left = 0
 }
 
 // sendHi sends a registration to the learner in use.
