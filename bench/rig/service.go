@@ -8,10 +8,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"wirepaxos/bench"
 	"wirepaxos/paxos"
 	"wirepaxos/paxos/cluster"
+	"wirepaxos/paxos/control"
 	"wirepaxos/paxos/replica"
 )
 
@@ -40,6 +42,9 @@ func (p *Plan) Service(ctx context.Context, sender Sender) (point *bench.Point, 
 	if err := c.StartServers(ctx); err != nil {
 		return nil, err
 	}
+	if err := c.awaitLevel(ctx); err != nil {
+		return nil, err
+	}
 	if err := c.Load(ctx); err != nil {
 		return nil, err
 	}
@@ -63,6 +68,23 @@ func (p *Plan) Service(ctx context.Context, sender Sender) (point *bench.Point, 
 	}
 	config := bench.Config{Mode: status[0].Ports[0].Mode}
 	return &bench.Point{Config: config, Runs: []bench.Run{run}}, nil
+}
+
+// awaitLevel waits until a new cluster has raised its feature level. Its replicas begin to serve
+// one after another, and a caller would avoid the later ones for longer than its warm-up.
+func (c *Cluster) awaitLevel(ctx context.Context) error {
+	isBelow := func(s *control.Status) bool {
+		return len(s.Learners) == 0 || s.Learners[0].Level.Library < paxos.LibraryLevel
+	}
+	for {
+		all, err := c.Statuses()
+		if err != nil {
+			return err
+		}
+		if err := c.sleep(ctx, settlePause); err != nil || !slices.ContainsFunc(all, isBelow) {
+			return err
+		}
+	}
 }
 
 // serviceRun is the file in which the sender leaves its bench.Run.
