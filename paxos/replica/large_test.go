@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -251,5 +252,42 @@ func TestPartsReuseMemory(t *testing.T) {
 	}
 	if join(partsOf(3, maxReused+1)...); p.shared {
 		t.Error("a large command is not given to the state machine")
+	}
+}
+
+// echoMemory is a Memory and the Machine that has it. It answers a command with a copy.
+type echoMemory struct {
+	Machine
+	allocated, recycled atomic.Int64 // bytes
+}
+
+func (m *echoMemory) Apply(c Command) []byte { return slices.Clone(c.Data) }
+func (m *echoMemory) Allocating(bytes int)   { m.allocated.Add(int64(bytes)) }
+func (m *echoMemory) Recycle(result []byte)  { m.recycled.Add(int64(len(result))) }
+
+func TestMemorySeesLargeCommandsAndUnusedResults(t *testing.T) {
+	const size = 2 << 20
+	all, machines := local(t, 3)
+	var memories [3]echoMemory
+	for i, r := range all {
+		m := &memories[i]
+		m.Machine = machines[i]
+		r.Peek(func() {
+			r.applier.machine = m
+			r.applier.memory, r.applier.parts.memory = m, m
+		})
+	}
+	ctx := within(t, 5*time.Minute)
+	if result, err := all[0].Submit(ctx, make([]byte, size)); err != nil || len(result) != size {
+		t.Fatalf("a result of %d bytes: %v", len(result), err)
+	}
+	for i, want := range []int64{0, size, size} {
+		if err := all[i].Read(ctx, func() {}); err != nil {
+			t.Fatal(err)
+		}
+		allocated, recycled := memories[i].allocated.Load(), memories[i].recycled.Load()
+		if allocated != size || recycled != want {
+			t.Errorf("replica %d has announced %d bytes, and recycled %d", i, allocated, recycled)
+		}
 	}
 }

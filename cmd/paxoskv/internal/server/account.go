@@ -124,8 +124,13 @@ func (s *Server) readMemory() {
 // chargeReplicated runs under the store's lock after each log entry.
 func (s *Server) chargeReplicated() {
 	subscriptions, blocked := s.Store.ClientBytes()
-	if bytes := int64(subscriptions + blocked); bytes != s.buffers.replicated.Load() {
-		s.buffers.replicated.Store(bytes)
-		s.registry.storedBytes.Store(int64(subscriptions))
+	storeChange(&s.buffers.replicated, subscriptions+blocked)
+	storeChange(&s.registry.storedBytes, subscriptions)
+}
+
+// storeChange spares most log entries an atomic store.
+func storeChange(count *atomic.Int64, bytes int) {
+	if count.Load() != int64(bytes) {
+		count.Store(int64(bytes))
 	}
 }

@@ -2,6 +2,8 @@ package server
 
 import (
 	"fmt"
+	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -144,4 +146,41 @@ func TestShortageClosesLargeClientsBelowTheLimit(t *testing.T) {
 		t.Errorf("%d clients were closed", n)
 	}
 	small.expect("PING => +PONG")
+}
+
+// The applier may be waiting for the memory of the very clients that wait for it.
+func TestEvictedClientStopsWaitingForItsRead(t *testing.T) {
+	all := start(t, nil)
+	s, c := all.servers[0], all.dialAt(all.listen(0, plain), nil)
+	c.expect("PING => +PONG")
+	large := s.allClients()[0]
+	s.replica.Peek(func() {
+		c.sendAll(strings.Repeat("STRLEN a\r\n", 400))
+		all.await(func() bool { return s.buffers.input.Load() > smallClient })
+		large.evict(eviction{reason: overTotal})
+		all.await(func() bool { return !slices.Contains(s.allClients(), large) })
+	})
+}
+
+// Hundreds of clients may wait for one search. If each repeated it, they would keep their replies
+// and the lock for seconds.
+func TestWaitingClientDoesNotRepeatAFutileSearch(t *testing.T) {
+	s := New(Config{})
+	b := &s.buffers
+	b.limit.Store(1600)
+	b.input.Store(2000)
+	b.changing.Lock()
+	var waiting sync.WaitGroup
+	waiting.Go(s.shed)
+	for stacks := ""; !strings.Contains(stacks, "(*Server).shed("); runtime.Gosched() {
+		all := make([]byte, 1<<20)
+		stacks = string(all[:runtime.Stack(all, true)])
+	}
+	const found = 3000 // by the search that holds the lock
+	b.futile.Store(found)
+	b.changing.Unlock()
+	waiting.Wait()
+	if b.futile.Load() != found {
+		t.Error("the client has searched again")
+	}
 }

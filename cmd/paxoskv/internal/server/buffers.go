@@ -117,12 +117,12 @@ const maxOutputNoAuth = 128 << 10
 // sixteenth, so that many small clients do not cause a search each.
 func (s *Server) shed() {
 	b := &s.buffers
-	if !b.isOver() || b.total() <= b.futile.Load() {
+	if !b.needsSearch() {
 		return
 	}
 	b.changing.Lock()
 	defer b.changing.Unlock()
-	if !b.isOver() {
+	if !b.needsSearch() { // else all who waited would search in turn, and keep their replies
 		return
 	}
 	limit := b.limit.Load()
@@ -131,6 +131,8 @@ func (s *Server) shed() {
 		b.futile.Store(b.total() + limit/16)
 	}
 }
+
+func (b *buffers) needsSearch() bool { return b.isOver() && b.total() > b.futile.Load() }
 
 // closeLargest closes clients until the total is down to a goal. It spares those of up to a size.
 // The caller holds buffers.changing.
@@ -175,8 +177,8 @@ func (c *conn) evict(why eviction) {
 	if c.evicted.CompareAndSwap(nil, &why) {
 		c.server.stats.evicted[min(why.reason, overOutput)].Add(1)
 		c.releaseInput()
-		if c.isEvicted != nil {
-			close(c.isEvicted)
+		if c.noteEvicted != nil {
+			c.noteEvicted()
 		}
 		c.outbox.close(c)
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"net"
 	"slices"
@@ -58,7 +59,9 @@ type conn struct {
 	blockedBytes      int   // memory of its blocked command
 
 	longCommand, longRequest, longReply claim
-	isEvicted                           chan struct{} // closed once evicted is set
+
+	unevicted   context.Context // ends once evicted is set
+	noteEvicted context.CancelFunc
 
 	uncommon bool      // this burst had a command that the event loop cannot serve
 	turn     uint32    // result of disks.begin for its request on the event loop
@@ -86,9 +89,9 @@ func (s *Server) serve(n net.Conn, at *endpoint) {
 	c.Conn, c.in = n, input{from: n, count: &at.stats.received, resized: c.noteInput}
 	c.in.maxMemory, c.in.admit = &s.buffers.maxMemory, c.admitLong
 	c.in.isTight = s.buffers.isTight
-	c.isEvicted = make(chan struct{})
+	c.unevicted, c.noteEvicted = context.WithCancel(context.Background())
 	for _, one := range []*claim{&c.longCommand, &c.longRequest, &c.longReply} {
-		one.stop = c.isEvicted // its memory no longer counts, so it must not wait with it
+		one.stop = c.unevicted.Done() // its memory no longer counts, so it must not wait with it
 	}
 	c.setProtocol(2)
 	c.setAuthenticated(s.Password == "")

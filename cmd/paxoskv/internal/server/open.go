@@ -96,7 +96,7 @@ func (s *Server) openAndServe(ctx context.Context, o *Options, listeners []net.L
 	c := o.Config
 	c.Machine, c.Level = &s.gcScheduler, store.Level
 	c.Status, c.Stalled = s.status, s.setStalled
-	c.Guest, c.GivesResults = loop, true
+	c.Guest, c.Memory = loop, new(largeMemory)
 	defer garbage.OnShortage(s.relieve)()
 	r, err := replica.Open(c)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"wirepaxos/cmd/paxoskv/internal/eventloop"
+	"wirepaxos/cmd/paxoskv/internal/garbage"
 	"wirepaxos/cmd/paxoskv/internal/store"
 	"wirepaxos/paxos/replica"
 )
@@ -120,7 +121,8 @@ func (s *Server) writeIn(long *claim, r *store.Request) (store.Result, error) {
 			r.Wall = s.wallTime(time.Now())
 		}
 	}
-	if size := requestSize(r); size > defaultBuffer {
+	size := requestSize(r)
+	if size > defaultBuffer {
 		defer s.buffers.log.release(long)
 		if !s.buffers.log.take(ctx, long, size) {
 			return store.Result{}, errDown{cmp.Or(context.Cause(ctx), net.ErrClosed)}
@@ -130,7 +132,12 @@ func (s *Server) writeIn(long *claim, r *store.Request) (store.Result, error) {
 		return store.Result{}, errDown{context.Cause(ctx)}
 	}
 	encoded := encodings.Get().(*[]byte)
-	*encoded = r.Append((*encoded)[:0])
+	*encoded = (*encoded)[:0]
+	if size > maxPooled { // a buffer that grows would exist twice
+		new(garbage.Pacer).Allocate(size)
+		*encoded = make([]byte, 0, size+size/32)
+	}
+	*encoded = r.Append(*encoded)
 	result, err := s.replica.Submit(ctx, *encoded)
 	if cap(*encoded) <= maxPooled {
 		encodings.Put(encoded)
@@ -176,7 +183,7 @@ func (c *conn) query(r *store.Request, how access) (store.Result, error) {
 		if how == staleReads && s.mayReadStale() {
 			s.replica.Peek(run)
 			isCurrent = true
-		} else if err := s.read(run); err != nil {
+		} else if err := c.read(run); err != nil {
 			return store.Result{}, err
 		}
 		switch {
@@ -193,9 +200,24 @@ func (c *conn) query(r *store.Request, how access) (store.Result, error) {
 	}
 }
 
+// read is Server.read for a client's burst. A large client that is evicted stops waiting, and lets
+// go of its burst: the log entry that its read waits for may need that memory.
+func (c *conn) read(fn func()) error {
+	if c.in.size() <= smallClient {
+		return c.server.read(fn)
+	}
+	ctx, cancel := context.WithCancel(c.server.quorum.state.Load())
+	defer cancel()
+	defer context.AfterFunc(c.unevicted, cancel)()
+	defer func() { fn = nil }() // the replica keeps a canceled read until its turn
+	return c.server.readUntil(ctx, func() { fn() })
+}
+
 // read runs fn as a linearizable read.
-func (s *Server) read(fn func()) error {
-	ctx := s.quorum.state.Load()
+func (s *Server) read(fn func()) error { return s.readUntil(s.quorum.state.Load(), fn) }
+
+// readUntil is read with a context that ends no later than the quorum's.
+func (s *Server) readUntil(ctx context.Context, fn func()) error {
 	if ctx.Err() != nil {
 		return errDown{context.Cause(ctx)}
 	}

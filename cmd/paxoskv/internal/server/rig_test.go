@@ -102,7 +102,7 @@ func startRisingTo(t *testing.T, level uint32, rise uint64, change func(c *Confi
 			t.Fatal(err)
 		}
 		c.Machine, c.Guest = machine{s.Store, all}, loop
-		c.GivesResults = true
+		c.Memory = new(largeMemory)
 		c.File.Timing.Lease = time.Minute // a replica that a busy host starves needs no snapshot
 		c.Control = filepath.Join(c.StateDir, "control")
 		all.controls = append(all.controls, c.Control)

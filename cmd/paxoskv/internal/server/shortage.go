@@ -3,6 +3,9 @@ package server
 import (
 	"runtime"
 	"time"
+
+	"wirepaxos/cmd/paxoskv/internal/garbage"
+	"wirepaxos/cmd/paxoskv/internal/store"
 )
 
 // Gauge measures the memory of the process against the limit at which it would be killed.
@@ -11,6 +14,18 @@ type Gauge interface {
 	Spare() <-chan int64
 	// Lacks returns by how much an allocation would endanger the process. It follows a collection.
 	Lacks(bytes int) int64
+}
+
+// largeMemory implements replica.Memory.
+type largeMemory struct{ pacer garbage.Pacer }
+
+func (m *largeMemory) Allocating(bytes int) { m.pacer.Allocate(bytes) }
+
+// Recycle keeps the replicas that do not answer a command as fast as the one that does. Otherwise
+// they would fall behind its clients without bound.
+func (*largeMemory) Recycle(result []byte) {
+	r := store.ResultOf(result)
+	r.Recycle()
 }
 
 // spare returns the channel of the Gauge, or nil.
@@ -27,6 +42,8 @@ const (
 	handOverTime = 10 * time.Millisecond
 	// An allocation waits for minReliefs rounds, and for more while each frees minRelief bytes.
 	minReliefs, minRelief = 3, 1 << 20
+	// smallClient is the memory up to which a shortage closes no client.
+	smallClient = maxBurst / 4
 )
 
 // relieve makes room for an allocation that cannot fail, such as one of a log entry. It lowers the
@@ -42,7 +59,7 @@ func (s *Server) relieve(bytes int) {
 		s.fitBuffers()
 		time.Sleep(handOverTime)
 		b.changing.Lock()
-		s.closeLargest(b.total()-lacks, maxBurst/4)
+		s.closeLargest(b.total()-lacks, smallClient)
 		b.changing.Unlock()
 		time.Sleep(handOverTime)
 		runtime.GC()
