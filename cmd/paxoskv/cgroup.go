@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"math"
 	"os"
 	"runtime/debug"
 	"sync/atomic"
@@ -87,6 +88,7 @@ func warnOfLimit(limit, maxMemory uint64, warn func(string, ...any)) {
 // followCgroup adjusts the soft limit to the cgroup's limit and to the footprint, until ctx ends.
 func followCgroup(ctx context.Context, g *gauge, sharers uint64) {
 	var collections uint64
+	var lastSoft int64 = math.MaxInt64
 	resizes := time.Tick(cgroupInterval)
 	for pause := minSampleInterval; ; {
 		select {
@@ -103,7 +105,10 @@ func followCgroup(ctx context.Context, g *gauge, sharers uint64) {
 			collections = f.collections
 			g.spare <- f.spare(limit)
 		}
-		soft := f.softLimit(limit)
+		// Go counts a large allocation before its pages are resident, so one sample can be too high.
+		sampled := f.softLimit(limit)
+		soft := min(sampled, lastSoft)
+		lastSoft = sampled
 		change := soft - debug.SetMemoryLimit(-1)
 		if max(change, -change) > int64(limit/128) { // each change stops the world
 			debug.SetMemoryLimit(soft)
