@@ -51,8 +51,9 @@ var crowdKinds = []crowdKind{
 		return always([]byte(strings.Repeat("GET a\r\n", 20_000)))
 	}},
 	{"scripts", 12, true, func(r *rand.Rand, maxCommand int) func() []byte {
+		budget := 5*maxCommand - 26<<20 // by the manual, for the data of startContained and 4 MiB
 		return always(resp.Append(nil, "EVAL", "return ('x'):rep(ARGV[1])", "0",
-			fmt.Sprint(longSize(r, 2*maxCommand))))
+			fmt.Sprint(longSize(r, budget))))
 	}},
 	{"short commands that grow", 6, true, func(*rand.Rand, int) func() []byte {
 		return always([]byte("SETBIT bits 4200000000 1\r\nDEL bits\r\n"))

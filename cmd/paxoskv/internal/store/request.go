@@ -89,7 +89,12 @@ func (s *dataset) decodeOnce(data []byte) (err error) {
 // decode reads a request. It refers to data, and is valid until the next one.
 func (s *dataset) decode(data []byte) error {
 	r, buffer := &s.request, s.argsBuffer[:]
-	clear(buffer[:s.argsUsed]) // they may pin a large command
+	clear(buffer[:s.argsUsed]) // these three may pin a large command
+	clear(r.Commands)
+	clear(r.Watches)
+	if cap(r.Commands) > keptArgs {
+		r.Commands = nil
+	}
 	s.argsUsed, s.decoded = 0, nil
 	d := decoder{data: data}
 	flags := d.number()

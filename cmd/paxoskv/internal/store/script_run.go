@@ -78,7 +78,7 @@ func (c *call) runScript(script *knownScript, keys, args [][]byte, readOnly bool
 	env.Set("KEYS", luaStrings(keys))
 	env.Set("ARGV", luaStrings(args))
 	run.Host, run.Random, run.Level = s, c.rand, c.level
-	run.MaxBytes = c.granted.maxBytes
+	run.MaxBytes = c.granted.luaBytes
 	steps := scriptSteps
 	if c.level < feature.CommandSteps {
 		steps = scriptStepsBefore

@@ -54,6 +54,7 @@ func MaxDataBytes(maxMemory uint64) int { return sized(maxMemory) / 2 * 3 }
 type grant struct {
 	work
 	maxBytes int // bounds the bytes with any allowance
+	luaBytes int // of a script's values, which exist beside its commands' memory and its reply
 	maxCode  int // of compiled scripts in the cache
 	maxData  int // see MaxDataBytes; 0: none
 	parked   int // see maxParked
@@ -67,6 +68,10 @@ func (s *dataset) fitBudget() {
 		return
 	}
 	s.granted.maxBytes = MemoryBudget(maxMemory, s.Bytes())
+	s.granted.luaBytes = s.granted.maxBytes
+	if s.level >= feature.HalfLuaMemory {
+		s.granted.luaBytes = max(s.granted.maxBytes/2, MaxCommandBytes(maxMemory))
+	}
 	s.granted.maxCode = min(s.budget.bytes, sized(maxMemory)/4)
 	s.granted.maxData = MaxDataBytes(maxMemory)
 	s.granted.bytes = min(s.budget.bytes, s.granted.maxBytes)
@@ -77,8 +82,8 @@ func (s *dataset) fitBudget() {
 
 // fullGrant returns the budget without maxmemory.
 func (s *dataset) fullGrant() grant {
-	return grant{work: s.budget, maxBytes: math.MaxInt, maxCode: s.budget.bytes,
-		parked: s.maxParked}
+	return grant{work: s.budget, maxBytes: math.MaxInt, luaBytes: math.MaxInt,
+		maxCode: s.budget.bytes, parked: s.maxParked}
 }
 
 func (g *grant) isSized() bool { return g.maxData != 0 }

@@ -5,10 +5,14 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
+	"weak"
 
+	"wirepaxos/cmd/paxoskv/internal/feature"
 	"wirepaxos/internal/tier"
+	"wirepaxos/paxos/replica"
 )
 
 // fullStore returns a store with the maxmemory of the smallest machine, and nearly that much data.
@@ -244,4 +248,34 @@ func TestChargesFollowTheWork(t *testing.T) {
 func (c *client) stepsOf(line string) int {
 	c.request(transaction(line))
 	return c.call.spent.steps
+}
+
+// A script's value and the reply that copies it exist at once.
+func TestScriptAndItsReplyShareTheBudget(t *testing.T) {
+	for level, fitsWhole := range map[uint32]bool{feature.HalfLuaMemory - 1: true, Level: false} {
+		c := atLevel(t, level)
+		c.do(fmt.Sprint("CONFIG SET maxmemory ", minSized))
+		budget := MemoryBudget(minSized, 0)
+		for bytes, want := range map[int]bool{budget / 5 * 2: true, budget / 5 * 3: fitsWhole} {
+			reply := c.eval(fmt.Sprintf("return #('x'):rep(%d)", bytes), "0")
+			if fits := !strings.Contains(reply, "too much memory"); fits != want {
+				t.Errorf("level %d: a value of %d bytes gets %q", level, bytes, reply)
+			}
+		}
+	}
+}
+
+func TestLongTransactionIsNotKept(t *testing.T) {
+	s := New()
+	long := transaction(slices.Repeat([]string{"GET a"}, keptArgs)...)
+	data := long.Append(nil)
+	kept := weak.Make(&data[0])
+	s.Apply(replica.Command{Data: data, Level: Level})
+	short := burst("GET a")
+	s.Apply(replica.Command{Data: short.Append(nil), Level: Level})
+	runtime.GC()
+	if kept.Value() != nil {
+		t.Error("the store keeps a transaction alive after the next request")
+	}
+	runtime.KeepAlive(s)
 }
