@@ -105,7 +105,7 @@ func followCgroup(ctx context.Context, g *gauge, sharers uint64) {
 			collections = f.collections
 			g.spare <- f.spare(limit)
 		}
-		// Go counts a large allocation before its pages are resident, so one sample can be too high.
+		// Go counts an allocation before its pages are resident, so one sample can be too high.
 		sampled := f.softLimit(limit)
 		soft := min(sampled, lastSoft)
 		lastSoft = sampled
