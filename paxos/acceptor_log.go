@@ -88,7 +88,7 @@ func (a *Acceptor) Restore(s LogState) {
 }
 
 // Replay applies a record from the WAL. Records must come in log order. An error means that the WAL
-// holds more than this acceptor is configured for.
+// holds more instances than this acceptor is configured for, or is incomplete.
 func (a *Acceptor) Replay(r *Record) error {
 	if !r.Kind.IsVote() || r.Instance < a.low {
 		return nil // Restore has already applied these records
@@ -107,10 +107,9 @@ func (a *Acceptor) Replay(r *Record) error {
 	}
 	if !a.values.Fits(len(r.Data)) {
 		a.values.Compact(a.position)
-		if !a.values.Fits(len(r.Data)) {
-			return fmt.Errorf("the log holds more values than value_bytes, %d, has room for: raise it "+
-				"to what it was", a.cfg.ValueBytes)
-		}
+	}
+	for !a.values.Fits(len(r.Data)) { // value_bytes was higher when the votes were cast
+		a.values.Grow(a.cfg.Memory, a.position)
 	}
 	a.keep(s, &Message{Instance: r.Instance, Ballot: r.Ballot, Data: r.Data})
 	return nil

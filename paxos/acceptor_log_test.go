@@ -211,19 +211,25 @@ func TestRestartedAcceptorTellsLearners(t *testing.T) {
 	}
 }
 
-// A log that holds more than the acceptor may is refused with what to change.
+// A log that holds more instances than the acceptor may is refused with what to change. One with
+// more bytes is taken whole.
 func TestLogOfAnotherConfiguration(t *testing.T) {
 	d := newDurable()
 	far := Record{Kind: outbox.RecordAccept, Ballot: 1, Instance: 64}
 	if err := d.Replay(&far); err == nil {
 		t.Error("an instance beyond the window was taken")
 	}
-	large := Record{Kind: outbox.RecordAccept, Ballot: 1, Data: make([]byte, 40_000)}
-	if err := d.Replay(&large); err != nil {
-		t.Fatal(err)
+	valueOf := func(i Instance) []byte { return bytes.Repeat([]byte{byte(1 + i)}, 40_000) }
+	for i := range Instance(5) {
+		large := Record{Kind: outbox.RecordAccept, Ballot: 1, Instance: i, Data: valueOf(i)}
+		if err := d.Replay(&large); err != nil {
+			t.Fatal(err)
+		}
 	}
-	if large.Instance = 1; d.Replay(&large) == nil {
-		t.Error("more than value_bytes was taken")
+	for i, s := range d.slots[:5] {
+		if !bytes.Equal(d.values.Get(s.at, s.length), valueOf(Instance(i))) {
+			t.Errorf("the value of instance %d has changed", i)
+		}
 	}
 	if d.Replay(&Record{Kind: outbox.RecordAgain, Ballot: 2, Instance: 5}) == nil {
 		t.Error("a vote without its value was taken")

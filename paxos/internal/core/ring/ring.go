@@ -214,18 +214,31 @@ func (r *Ring) rewind(low wire.Instance, position PositionFunc) {
 	r.next = r.head + min(warmBytes, interval)
 }
 
+// Grow doubles the ring's size, and updates the positions of its live records. No message may
+// reference the ring.
+func (r *Ring) Grow(memory pool.Memory, position PositionFunc) {
+	old := *r
+	r.buf = memory.Bytes(2 * len(old.buf))
+	r.mask = uint64(len(r.buf) - 1)
+	r.pack(&old, old.head, position)
+}
+
 // moveTo packs the live records at a position, which becomes the tail.
-func (r *Ring) moveTo(tail uint64, position PositionFunc) {
-	from, head := r.tail, r.head
+func (r *Ring) moveTo(tail uint64, position PositionFunc) { r.pack(r, tail, position) }
+
+// pack is moveTo for the records of a source, which may be r.
+func (r *Ring) pack(source *Ring, tail uint64, position PositionFunc) {
+	from, head := source.tail, source.head
 	r.tail, r.head, r.ordered = tail, tail, tail
 	for from < head {
-		instance, length := r.record(from)
+		instance, length := source.record(from)
 		if instance == padRecord {
 			from += length
 			continue
 		}
 		if at := position(wire.Instance(instance)); at != nil && *at == from {
-			*at = r.add(wire.Instance(instance), r.payload(from, uint32(length)), r.refAt(from))
+			value := source.payload(from, uint32(length))
+			*at = r.add(wire.Instance(instance), value, source.refAt(from))
 		}
 		from += RecordSize(int(length))
 	}
