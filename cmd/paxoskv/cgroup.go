@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"math"
+	"math/bits"
 	"os"
 	"runtime/debug"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"wirepaxos/cmd/paxoskv/internal/server"
+	"wirepaxos/paxos/cluster"
 )
 
 // cgroupLimit returns the memory limit of the process's cgroup, or an error if it has none.
@@ -32,8 +34,23 @@ const smallestCgroup = 256 << 20
 
 // runInCgroup is server.Run for a process that shares its cgroup only with other replicas.
 func runInCgroup(ctx context.Context, o server.Options) error {
+	memory := server.ProcessMemory() / int64(max(o.Sharers, 1))
+	o.File.ValueBytes = fitValueBytes(o.File.ValueBytes, memory)
 	o.Gauge = respectCgroup(ctx, o.MaxMemory, uint64(max(o.Sharers, 1)), o.Warn)
 	return server.Run(ctx, o)
+}
+
+// A replica has two rings of value_bytes, which fill whenever it applies or writes more slowly than
+// its clients send. Each gets this share of its memory.
+const ringShare = 32
+
+// fitValueBytes lowers the default of value_bytes for a small replica, and keeps any other value.
+func fitValueBytes(configured, memory int64) int64 {
+	if configured != cluster.New().ValueBytes {
+		return configured
+	}
+	share := max(memory, smallestCgroup) / ringShare
+	return min(configured, 1<<(bits.Len64(uint64(share))-1))
 }
 
 // respectCgroup sets Go's soft memory limit to what the cgroup has left until ctx ends, unless

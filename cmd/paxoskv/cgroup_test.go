@@ -92,3 +92,15 @@ func TestSoftLimitFollowsRings(t *testing.T) {
 		return fall > ringBytes*7/8 && fall < ringBytes*9/8
 	})
 }
+
+func TestRingsFitTheMemory(t *testing.T) {
+	const mib = 1 << 20
+	for _, c := range []struct{ configured, memory, want int64 }{
+		{64, 100, 8}, {64, 256, 8}, {64, 1000, 16}, {64, 2048, 64}, {64, 99_000, 64},
+		{2, 256, 2}, {128, 256, 128},
+	} {
+		if got := fitValueBytes(c.configured*mib, c.memory*mib) / mib; got != c.want {
+			t.Errorf("%+v MiB: got %d", c, got)
+		}
+	}
+}

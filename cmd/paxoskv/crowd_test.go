@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -19,7 +18,6 @@ import (
 
 	"wirepaxos/internal/redistest"
 	"wirepaxos/internal/seedtest"
-	"wirepaxos/internal/systemtest"
 	"wirepaxos/internal/tier"
 )
 
@@ -62,14 +60,10 @@ func startContained(t *testing.T, memory int) *contained {
 		p.homes[i] = newContainer(t, memory)
 		p.programs[i] = *crowdProgram
 	}
-	found := command("local", "--port", fmt.Sprint(p.port), "--state-dir", p.state)
-	found.Path = cmp.Or(*crowdProgram, found.Path)
-	local := systemtest.Start(t, found)
-	if !local.Prints("Ctrl-C") {
-		t.Fatal("paxoskv local has ended")
-	}
-	must(t, local.Stop())
+	p.peers = strings.Join([]string{p.address(0), p.address(1), p.address(2)}, ",") // over UDP
+	p.flags[0] = []string{"--bootstrap"}
 	p.run(0, 1, 2)
+	p.flags[0] = nil
 
 	c, left := redistest.Dial(t, p.address(0)), memory/3/4*3
 	set := func(key string, size int) {

@@ -37,6 +37,14 @@ var crowdKinds = []crowdKind{
 		all := strings.Repeat(string(one), longSize(r, maxCommand)/len(one))
 		return always([]byte("MULTI\r\n" + all + "EXEC\r\n"))
 	}},
+	{"transactions of long values", 12, true, func(r *rand.Rand, maxCommand int) func() []byte {
+		const values = 10
+		all, size := []byte("MULTI\r\n"), longSize(r, maxCommand)/values
+		for i := range values {
+			all = resp.Append(all, "SET", fmt.Sprint("long", i), filler(size))
+		}
+		return always(append(all, "EXEC\r\n"...))
+	}},
 	{"long replies", 300, true, func(r *rand.Rand, _ int) func() []byte {
 		return always(resp.Append(nil, "GET", anyValue(r)))
 	}},

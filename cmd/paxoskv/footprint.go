@@ -49,9 +49,8 @@ const (
 	// residentPercent is the share of a cgroup's limit that the process aims at. A tenth is for the
 	// kernel, and the rest for growth between two samples.
 	residentPercent = 85
-	// neededPercent is the share that the process may need. The rest up to residentPercent is free
-	// for the next script and its reply, which cannot wait until clients have let go of memory.
-	neededPercent = 62
+	// neededPercent is the share that the process may need. Garbage and a command get the rest.
+	neededPercent = 72
 	// Garbage may take a sixteenth of the limit beyond that, up to maxHeadroom. In a cgroup that is
 	// nearly full Go would otherwise collect without pause. It has to before the process is killed.
 	maxHeadroom = 64 << 20

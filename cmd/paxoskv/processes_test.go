@@ -17,6 +17,7 @@ type processes struct {
 	t        *testing.T
 	port     int
 	state    string
+	peers    string // for --peers; "": state has a cluster file
 	replicas [3]*systemtest.Process
 	programs [3]string     // that they run; "": this one
 	flags    [3][]string   // extra flags
@@ -41,9 +42,12 @@ func (p *processes) control(i int) string {
 func (p *processes) client(i int) *session { return &session{t: p.t, address: p.address(i)} }
 
 func (p *processes) start(i int) {
-	c := command("serve", "--config", filepath.Join(p.state, "cluster.toml"), "--id",
-		fmt.Sprint(i+1), "--listen", p.address(i), "--control", p.control(i), "--state-dir",
-		filepath.Join(p.state, fmt.Sprint("replica", i+1)))
+	members := "--config=" + filepath.Join(p.state, "cluster.toml")
+	if p.peers != "" {
+		members = "--peers=" + p.peers
+	}
+	c := command("serve", members, "--id", fmt.Sprint(i+1), "--listen", p.address(i), "--control",
+		p.control(i), "--state-dir", filepath.Join(p.state, fmt.Sprint("replica", i+1)))
 	c.Args = append(c.Args, p.flags[i]...)
 	if p.programs[i] != "" {
 		c.Path = p.programs[i]
