@@ -184,3 +184,16 @@ func TestWaitingClientDoesNotRepeatAFutileSearch(t *testing.T) {
 		t.Error("the client has searched again")
 	}
 }
+
+func TestLongRequestOfEvictedClientIsNotSubmitted(t *testing.T) {
+	all := start(t, nil)
+	stop := make(chan struct{})
+	close(stop)
+	set := [][]byte{[]byte("SET"), []byte("long"), make([]byte, maxPooled)}
+	_, err := all.servers[0].writeIn(&claim{stop: stop},
+		&store.Request{Protocol: 2, Commands: [][][]byte{set}})
+	if err != (errDown{errClosing}) {
+		t.Errorf("got %v", err)
+	}
+	all.dial(0).expect("EXISTS long => :0")
+}

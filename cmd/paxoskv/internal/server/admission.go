@@ -37,6 +37,15 @@ type claim struct {
 	received  atomic.Int64
 }
 
+func (c *claim) isStopped() bool {
+	select {
+	case <-c.stop:
+		return true
+	default:
+		return false
+	}
+}
+
 // A claim lapses if others wait, and its client sends less than minProgress in a sweepInterval.
 const (
 	sweepInterval = 500 * time.Millisecond

@@ -198,7 +198,7 @@ func (c *conn) logEviction() {
 	}
 	format := [...]string{
 		overTotal: "it is the largest with %s, and all clients together exceed " +
-			"--maxmemory-clients (%s)",
+			"--maxmemory-clients (%s), whose default falls while this replica is short of memory",
 		overQuery:  "its %s of unprocessed commands exceed --client-query-buffer-limit (%s)",
 		overOutput: "its %s of unread output exceed --client-output-buffer-limit (%s)",
 		overSoftOutput: "its %s of unread output have exceeded the soft limit of " +

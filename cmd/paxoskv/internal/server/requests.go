@@ -37,6 +37,9 @@ func (e errDown) Error() string {
 	return "CLUSTERDOWN " + strings.ReplaceAll(e.why.Error(), "wirepaxos admin", "paxoskv admin")
 }
 
+// errClosing ends the wait of a client that is evicted, or whose server ends.
+var errClosing = errors.New("this replica closes the connection")
+
 // encodings pools buffers for encoded requests.
 var encodings = sync.Pool{New: func() any { return new([]byte) }}
 
@@ -125,7 +128,15 @@ func (s *Server) writeIn(long *claim, r *store.Request) (store.Result, error) {
 	if size > defaultBuffer {
 		defer s.buffers.log.release(long)
 		if !s.buffers.log.take(ctx, long, size) {
-			return store.Result{}, errDown{cmp.Or(context.Cause(ctx), net.ErrClosed)}
+			return store.Result{}, errDown{cmp.Or(context.Cause(ctx), errClosing)}
+		}
+	}
+	if size > maxPooled {
+		// The encoding and the joined parts take this much. A shortage may close this very client,
+		// and then no replica has to hold its request.
+		new(garbage.Pacer).Allocate(2 * size)
+		if long.isStopped() {
+			return store.Result{}, errDown{errClosing}
 		}
 	}
 	if ctx.Err() != nil {
@@ -134,7 +145,6 @@ func (s *Server) writeIn(long *claim, r *store.Request) (store.Result, error) {
 	encoded := encodings.Get().(*[]byte)
 	*encoded = (*encoded)[:0]
 	if size > maxPooled { // a buffer that grows would exist twice
-		new(garbage.Pacer).Allocate(size)
 		*encoded = make([]byte, 0, size+size/32)
 	}
 	*encoded = r.Append(*encoded)
@@ -195,7 +205,7 @@ func (c *conn) query(r *store.Request, how access) (store.Result, error) {
 		}
 		needs += needs / 2 // it may have stopped at the first of many elements
 		if !replies.take(s.ended, long, needs) {
-			return store.Result{}, errDown{net.ErrClosed}
+			return store.Result{}, errDown{errClosing}
 		}
 	}
 }

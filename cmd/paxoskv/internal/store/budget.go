@@ -117,6 +117,9 @@ func (c *call) allocateBriefly(n int) {
 // spareBytes implements payer.
 func (c *call) spareBytes() int { return c.granted.maxBytes - max(c.spent.bytes, 0) }
 
+// allocating implements payer.
+func (c *call) allocating(bytes int) { c.pacer.Allocate(bytes) }
+
 // setLimit raises the limit, as far as the machine's size allows.
 func (c *call) setLimit(w work) { c.limit = work{w.steps, min(w.bytes, c.granted.maxBytes)} }
 

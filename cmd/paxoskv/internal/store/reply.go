@@ -22,6 +22,8 @@ type payer interface {
 	spend(steps, bytes int)
 	// spareBytes returns the most memory that it could still be charged for.
 	spareBytes() int
+	// allocating announces memory that is about to be allocated, and charges nothing.
+	allocating(bytes int)
 }
 
 // charge makes the payer, if there is one, pay for work.
@@ -66,9 +68,12 @@ func (r *Replies) grow(needed int) {
 	size = max(size, needed)
 	if b, ok := recycled.Get().(*[]byte); ok && suits(size, cap(*b)) {
 		r.Buffer = append((*b)[:0], r.Buffer...)
-	} else {
-		r.Buffer = append(make([]byte, 0, size), r.Buffer...)
+		return
 	}
+	if r.payer != nil && size > 2*(needed-len(r.Buffer)) { // far more than was just charged
+		r.payer.allocating(size)
+	}
+	r.Buffer = append(make([]byte, 0, size), r.Buffer...)
 }
 
 // recycled has the memory of large results that were sent. New memory for each would cost page

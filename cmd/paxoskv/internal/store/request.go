@@ -115,6 +115,7 @@ func (s *dataset) decode(data []byte) error {
 		if end := s.argsUsed + int(n); end <= len(buffer) {
 			args, s.argsUsed = buffer[s.argsUsed:end:end], end
 		} else {
+			s.call.allocating(int(n) * argBytes)
 			args = make([][]byte, n)
 		}
 		d.fill(args)

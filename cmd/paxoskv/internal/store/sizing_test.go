@@ -279,3 +279,22 @@ func TestLongTransactionIsNotKept(t *testing.T) {
 	}
 	runtime.KeepAlive(s)
 }
+
+// largestPayer notes the largest amount of memory that it was told of at once.
+type largestPayer struct{ bytes int }
+
+func (p *largestPayer) spend(_, bytes int)   { p.allocating(bytes) }
+func (p *largestPayer) allocating(bytes int) { p.bytes = max(p.bytes, bytes) }
+func (*largestPayer) spareBytes() int        { return 1 << 30 }
+
+// A buffer that doubles takes far more than the element that makes it grow.
+func TestGrowingReplyIsAnnounced(t *testing.T) {
+	var told largestPayer
+	out, element := Replies{Protocol: 2, payer: &told}, make([]byte, 1<<20)
+	for range 17 {
+		out.Bulk(element)
+	}
+	if told.bytes < cap(out.Buffer) {
+		t.Errorf("the buffer has %d bytes, and the payer knows of %d", cap(out.Buffer), told.bytes)
+	}
+}
